@@ -21,13 +21,27 @@ bool is_voter(MemberRole role) { return role == MemberRole::voter || role == Mem
 
 bool is_join(const MemberChange& change) { return change.directory.has_value(); }
 
+void add_later_moves(const Raft& raft, const NodeOptions& options, std::vector<MemberChange>& changes) {
+  for (const Member& given : options.contacts) {
+    const Member* const member = raft.configurations().current()->find(given.id);
+    if (member == nullptr || member->address == given.address) continue;
+    const Member* const first = raft.genesis()->configuration.find(given.id);
+    if (first != nullptr && (first->address == member->address || first->address == given.address)) continue;
+    if (std::ranges::count(changes, given.id, &MemberChange::id) == 0)
+      changes.push_back({.id = given.id, .address = given.address});
+  }
+}
+
 // A leader that runs at another address than the recorded one may lead copies of disks, and a member that does not
 // answer it may be the original. That member would believe any node whose address the copies have recorded. So such a
 // leader records an address only if a member answers at its recorded address, which no original does for a copy, or if
 // each peer that it calls answers or moves in the same change. Returns false while that is not known yet, and while it
 // still calls a silent peer that has been removed.
-Result<bool> may_record_addresses(const Raft& raft, const NodeOptions& options,
-                                  const std::vector<MemberChange>& changes, Instant now) {
+//
+// After a restart at a recorded address, a node prefers its options to the log only for a member that the log still has
+// at its first address. So the other members that answer at new addresses are added to `changes`.
+Result<bool> may_record_addresses(const Raft& raft, const NodeOptions& options, std::vector<MemberChange>& changes,
+                                  Instant now) {
   const Configuration& current = *raft.configurations().current();
   const auto differs = [&](NodeId id, const std::optional<std::string>& address) {
     const Member* const member = current.find(id);
@@ -50,6 +64,7 @@ Result<bool> may_record_addresses(const Raft& raft, const NodeOptions& options,
     is_known = false;
     if (is_silent && current.find(peer.id) != nullptr) silent = peer.id;
   }
+  if (silent == nobody && is_known) add_later_moves(raft, options, changes);
   if (silent == nobody) return is_known;
   return fail(ErrorCode::invalid,
               fmt::format("the leader runs at a new address, and node {0} does not answer it, so this cluster may be a "

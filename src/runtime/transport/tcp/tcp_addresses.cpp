@@ -55,23 +55,16 @@ void TcpHub::set_addresses(std::map<NodeId, std::string> addresses) {
 //   the member       its address in the options        the newer one
 //   a first member   as at the founding                the log's: the member may have moved by `change_members`
 //   a first member   changed since                     the options', until the log has another than the first
-//   a later member   and the options look relocated    the options', until the log changes
-//   a later member   otherwise                         the log's
+//   a later member   any                               the log's
 //
-// The options look relocated if they have another address for this node than its log, or for each first member that they
-// list than the founding. In the former case no address in the log counts as newer.
+// But while this node runs at another address than its log has, the options' is newer in the last two rows, until the log
+// changes. A cluster of copies therefore records those addresses together with its first move, in MemberChanges.
 void TcpHub::prefer_changed_addresses(std::span<const Member> first_members) {
-  const auto is_listed = [this](const Member& first) { return options_.addresses.contains(first.id); };
-  const auto is_as_at_first = [&](const Member& first) {
-    return is_listed(first) && options_.addresses.at(first.id) == first.address;
-  };
   const bool runs_elsewhere = claimed_address().empty();
-  const bool looks_relocated = runs_elsewhere || (std::ranges::any_of(first_members, is_listed) &&
-                                                  std::ranges::none_of(first_members, is_as_at_first));
   std::erase_if(options_.addresses, [&](const auto& given) {
     const auto first = std::ranges::find(first_members, given.first, &Member::id);
     const Member* const known = find_member(given.first);
-    const Member* const older = first != first_members.end() ? &*first : looks_relocated ? known : nullptr;
+    const Member* const older = first != first_members.end() ? &*first : runs_elsewhere ? known : nullptr;
     if (older == nullptr || older->address == given.second) return true;
     outdated_[given.first] = runs_elsewhere && known != nullptr ? known->address : older->address;
     return false;

@@ -225,14 +225,14 @@ TEST_F(CopyElsewhere, DoesNotFallBackOnTheAddressThatItsOptionsReplace) {
 }
 
 // Node 1 was the only first member. The log has node 2 at 10.0.0.2, where it runs.
-TEST(AddressInOptions, OfALaterMemberIsNewerOnlyIfTheOptionsLookRelocated) {
+TEST(AddressInOptions, OfALaterMemberIsNewerOnlyWhileThisNodeRunsElsewhere) {
   struct Case {
     std::string own_first;  // node 1's address at the founding
     bool is_copy;
     bool calls_recorded;
   };
   for (const Case& each :
-       {Case{"10.1.0.1:1", false, true}, Case{"10.0.0.1:1", false, false}, Case{"10.0.0.1:1", true, false}}) {
+       {Case{"10.1.0.1:1", false, true}, Case{"10.0.0.1:1", false, true}, Case{"10.0.0.1:1", true, false}}) {
     test::TestExecutor time;
     net::MemoryFabric fabric(time, {});
     TwinMachine first(fabric, time, 1, "10.1.0.1", {{NodeId(2), "10.1.0.2:1"}}, each.is_copy);

@@ -165,6 +165,34 @@ TEST_P(OtherNames, CopiesRecordNoAddressWhileAnOriginalIsTheirMember) {
   EXPECT_TRUE(write(4, 8) && has(4, 8) && !has(5, 8) && !has(4, 9));
 }
 
+// Servers 5 to 8 run on copies of the volumes of 1 to 4.
+TEST_P(OtherNames, CopiesRecordTheAddressOfALaterMemberWithTheirFirstMove) {
+  ASSERT_TRUE(start({add(3).options.id}) && becomes_whole());
+  run_for(2s);
+  const auto start_copy = [&](std::uint64_t id) {
+    ASSERT_TRUE(start_unnamed(id + 4));
+    fabric().set_name(fmt::format("test-{}", id), {at(id + 4).computer.host});
+  };
+  for (std::uint64_t id = 1; id <= 4; ++id) {
+    FleetServer& copy = add(4);
+    copy.computer.media = at(id).computer.media.copy(id);
+    copy.options.id = id;
+    copy.options.join_through.clear();
+    copy.options.own_address.clear();
+    for (auto& [member, address] : copy.options.members)
+      address = fmt::format("test-{}:7101", member);
+    start_copy(id);
+  }
+  run_for(10s);
+  ASSERT_TRUE(change({.id = NodeId(1), .address = "test-1:7101"}, 5));
+  run_for(1s);
+  EXPECT_EQ(at(5).node().status().members->find(NodeId(4))->address, "test-4:7101");
+  kill(1);
+  start_copy(1);
+  run_for(10s);
+  EXPECT_TRUE(write(5, 9) && write(4, 8) && has(4, 8) && !has(4, 9) && !has(5, 8));
+}
+
 // Servers 4 to 6 run on copies of the volumes of 1 to 3. Their leader remembers starts that production has never had.
 TEST_P(OtherNames, ACopyOfTheWholeClusterLeavesTheOriginalAlone) {
   for (std::uint64_t id = 1; id <= 3; ++id) {
