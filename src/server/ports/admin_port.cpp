@@ -166,6 +166,7 @@ std::size_t connections_for(const AdminAuth::Need& need, bool changes_access) {
 
 // The member whose place this join takes without changing its address; otherwise null.
 const Member* replaced_in_place(const Configuration& members, const std::vector<MemberChange>& changes) {
+  if (members.format_level < format_with_peer_questions) return nullptr;  // a node of 0.6 cannot say who it is
   if (changes.size() != 1 || !changes.front().directory) return nullptr;
   const MemberChange& join = changes.front();
   const Member* const member = members.find(join.id);
@@ -447,10 +448,7 @@ void Admin::members(const AdminRequest& request, Answer answer) {
   const Incarnation directory = changes->front().directory.value_or(Incarnation());
   auto checked = [this, join = std::move(*changes), options,
                   answer = std::move(answer)](const Result<void>& is_there) mutable {
-    // A forwarder without a server behind it ends the call as a node of 0.6 does.
-    const bool may_be_older = node_.raft().configurations().current()->format_level < format_with_peer_questions;
-    if (!is_there && (!may_be_older || is_there.error().code != ErrorCode::wrong_version))
-      return answer(answer_to(is_there.error()));
+    if (!is_there) return answer(answer_to(is_there.error()));
     change_members(std::move(join), options, std::move(answer));
   };
   parts_.addresses.confirm(*replaced, directory, std::move(checked));

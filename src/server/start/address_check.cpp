@@ -23,8 +23,7 @@ void AddressCheck::confirm(const Member& member, Incarnation directory, Completi
     calls_.erase(member.id);
     const auto found = reply ? Standing::parse(reply->body) : std::unexpected(reply.error());
     if (found && found->id == member.id && found->directory == directory) return done({});
-    const bool cannot_tell = !reply && reply.error().code == ErrorCode::corrupt;
-    done(fail(cannot_tell ? ErrorCode::wrong_version : ErrorCode::denied,
+    done(fail(ErrorCode::denied,
               fmt::format("the server that asks to be node {} does not answer at that node's address, {}",
                           member.id.value(), escape_controls(member.address))));
   };

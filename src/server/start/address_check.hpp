@@ -16,8 +16,7 @@ class AddressCheck {
       : network_(network), ports_(std::move(ports)), self_(self) {}
 
   // Succeeds if `directory` answers at the member's address. `done` may run at once, and never runs after `stop`.
-  // Errors: `denied`; `wrong_version` if a program answers there that cannot tell, such as Keel 0.6; `overloaded` while
-  // another check of this member is in progress.
+  // Errors: `denied`; `overloaded` while another check of this member is in progress.
   void confirm(const Member& member, Incarnation directory, Completion<void> done);
   void stop() { calls_.clear(); }
 
