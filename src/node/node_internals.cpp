@@ -13,6 +13,10 @@ void NodeInternals::defer_commit_notices(Node::Impl& impl, bool defers) {
 
 void NodeInternals::hold_removals(Node& node) { node.impl_->jobs().member_changes.hold_removals(); }
 
+void NodeInternals::set_claimed_address(Node& node, std::function<std::string(NodeId)> claimed) {
+  node.impl_->jobs().member_changes.set_claimed_address(std::move(claimed));
+}
+
 void NodeInternals::hold_notices(Node& node, bool holds) { node.impl_->jobs().output.hold_notices(holds); }
 
 void NodeInternals::watch_readiness(Node& node, std::function<void(bool)> watcher) {

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "core/raft/succession.hpp"
 #include "keel/node/node.hpp"
@@ -20,6 +21,8 @@ class NodeInternals {
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
   // As MemberChanges::hold_removals.
   static void hold_removals(Node& node);
+  // See ClaimedAddress. `claimed` must not call the node.
+  static void set_claimed_address(Node& node, std::function<std::string(NodeId)> claimed);
   // As RaftOutput::hold_notices.
   static void hold_notices(Node& node, bool holds);
   // `watcher` learns whether the node is ready, before callers get the results of a turn. It is called after each turn

@@ -21,57 +21,6 @@ bool is_voter(MemberRole role) { return role == MemberRole::voter || role == Mem
 
 bool is_join(const MemberChange& change) { return change.directory.has_value(); }
 
-void add_later_moves(const Raft& raft, const NodeOptions& options, std::vector<MemberChange>& changes) {
-  for (const Member& given : options.contacts) {
-    const Member* const member = raft.configurations().current()->find(given.id);
-    if (member == nullptr || member->address == given.address) continue;
-    const Member* const first = raft.genesis()->configuration.find(given.id);
-    if (first != nullptr && (first->address == member->address || first->address == given.address)) continue;
-    if (std::ranges::count(changes, given.id, &MemberChange::id) == 0)
-      changes.push_back({.id = given.id, .address = given.address});
-  }
-}
-
-// A leader that runs at another address than the recorded one may lead copies of disks, and a member that does not
-// answer it may be the original. That member would believe any node whose address the copies have recorded. So such a
-// leader records an address only if a member answers at its recorded address, which no original does for a copy, or if
-// each peer that it calls answers or moves in the same change. Returns false while that is not known yet, and while it
-// still calls a silent peer that has been removed.
-//
-// After a restart at a recorded address, a node prefers its options to the log only for a member that the log still has
-// at its first address. So the other members that answer at new addresses are added to `changes`.
-Result<bool> may_record_addresses(const Raft& raft, const NodeOptions& options, std::vector<MemberChange>& changes,
-                                  Instant now) {
-  const Configuration& current = *raft.configurations().current();
-  const auto differs = [&](NodeId id, const std::optional<std::string>& address) {
-    const Member* const member = current.find(id);
-    return address && (member == nullptr || *address != member->address);
-  };
-  const auto given_for = [&](NodeId id) {
-    const auto given = std::ranges::find(options.contacts, id, &Member::id);
-    return given == options.contacts.end() ? std::nullopt : std::optional(given->address);
-  };
-  const auto moves = [&](const MemberChange& change) { return differs(change.id, change.address); };
-  if (!differs(options.raft.id, given_for(options.raft.id)) || std::ranges::none_of(changes, moves)) return true;
-  NodeId silent = nobody;
-  bool is_known = true;
-  for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
-    const bool is_silent = now >= peer.last_heard + (2 * raft.options().election_timeout);
-    const bool has_answered = !is_silent && (peer.round != 0 || peer.match != Index());
-    if (has_answered && given_for(peer.id) && !differs(peer.id, given_for(peer.id))) return true;
-    const auto is_moved = [&](const MemberChange& change) { return change.id == peer.id && moves(change); };
-    if (has_answered || std::ranges::any_of(changes, is_moved)) continue;
-    is_known = false;
-    if (is_silent && current.find(peer.id) != nullptr) silent = peer.id;
-  }
-  if (silent == nobody && is_known) add_later_moves(raft, options, changes);
-  if (silent == nobody) return is_known;
-  return fail(ErrorCode::invalid,
-              fmt::format("the leader runs at a new address, and node {0} does not answer it, so this cluster may be a "
-                          "copy that must never call that node: start node {0} or remove it first",
-                          silent.value()));
-}
-
 // Whether the configuration has what these joins ask for.
 bool has_joined(const Configuration& configuration, const std::vector<MemberChange>& changes) {
   return !changes.empty() && std::ranges::all_of(changes, [&](const MemberChange& change) {
@@ -319,9 +268,10 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
     if (is_complete && has_joined(current, change.changes)) return raft.configurations().changed_at();
     if (has_joined(with_records(current, known), change.changes)) return (void)raft.record(known), std::nullopt;
   }
-  const Result<bool> may_move = may_record_addresses(raft, node.options(), change.changes, node.now());
-  if (!may_move) return std::unexpected(may_move.error());
-  if (!*may_move) return std::nullopt;
+  auto planned = plan_moves(raft, node.options().contacts, claimed_address_, change.changes);
+  if (!planned) return std::unexpected(planned.error());
+  if (!*planned) return std::nullopt;
+  change.changes = std::move(**planned);
   note_promoted(raft, change);
   const std::vector<MemberChange> learners = new_learners(change);
   if (!learners.empty() && change.waits_for_learners) {

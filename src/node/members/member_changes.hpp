@@ -7,6 +7,7 @@
 #include "node/identity/peer_formats.hpp"
 #include "node/members/change_forwarder.hpp"
 #include "node/members/membership.hpp"
+#include "node/members/moves.hpp"
 #include "node/state/runtime.hpp"
 #include "node/storage/log_space.hpp"
 
@@ -48,6 +49,7 @@ class MemberChanges : private MemberChangesNeeds {
 
   // Servers join by themselves, so a Replica and a Host's catalogue call this. Only its host adds a group's replica.
   void hold_removals() { holds_removals_ = true; }
+  void set_claimed_address(ClaimedAddress claimed) { claimed_address_ = std::move(claimed); }
   // Adds the holds that a change of this node's own caller implies. A forwarded change already has them.
   void complete_holds(std::vector<MemberChange>& changes, ClusterChange& cluster) const;
   void change(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done);
@@ -73,6 +75,7 @@ class MemberChanges : private MemberChangesNeeds {
   LogPosition last_access_change_;       // the last change of the access list that this node has proposed
   LogPosition completed_access_change_;  // the latest value of `last_access_change_` that is complete
   bool holds_removals_ = false;
+  ClaimedAddress claimed_address_;  // null unless a server knows the claims
 };
 
 }  // namespace keel

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "node/node_internals.hpp"
 #include "runtime/machine/release_hash.hpp"
 #include "runtime/net/same_address.hpp"
 #include "server/access/guard.hpp"
@@ -58,6 +59,7 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   peers_.hub->prefer_changed_addresses(node.raft().genesis()->configuration.members);
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
+  NodeInternals::set_claimed_address(node, [this](NodeId peer) { return peers_.hub->address_claimed_by(peer); });
   RefusedLeader& refused = refused_leader_.emplace(node, executor_, announcer_.log());
   peers_.hub->on_shut_out([&refused](NodeId peer) { refused.refused_by(peer); });
   KEEL_ASSIGN(const auto ports, StartPorts::of(platform_, options, guard_->joining()));

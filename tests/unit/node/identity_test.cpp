@@ -300,6 +300,17 @@ TEST(Identity, APeerThatMissedManyStartsIsMetAgain) {
   EXPECT_EQ(cluster.observer(2).count("RefusedByPeer"), 0u);
 }
 
+TEST(Identity, ALeaderCountsARestartedFollowerAsSoonAsItHasMetIt) {
+  TestCluster cluster(2);
+  cluster.elect(1);
+  cluster.crash(2);
+  const auto command = cluster.submit(1, "x");
+  cluster.run();
+  cluster.start(2);
+  cluster.run();  // no time passes, so no regular heartbeat is sent
+  EXPECT_TRUE(command->ok()) << command->text();
+}
+
 // The notes do not go back to the start that the others remember. This does not prove an older copy, so the directory
 // stays usable, and the operator decides.
 TEST(Identity, ANodeThatStartedTooOftenUnheardIsLetInByForget) {

@@ -193,6 +193,19 @@ TEST_P(OtherNames, CopiesRecordTheAddressOfALaterMemberWithTheirFirstMove) {
   EXPECT_TRUE(write(5, 9) && write(4, 8) && has(4, 8) && !has(4, 9) && !has(5, 8));
 }
 
+TEST_P(OtherNames, AMovedLeaderDoesNotRecordAnAddressThatOnlyItsOptionsHave) {
+  ASSERT_TRUE(start({add(3).options.id}) && becomes_whole() && remove(2, 1) && remove(3, 1));
+  const std::string recorded = at(1).node().status().members->find(NodeId(4))->address;
+  at(4).options.members[1] = "new-1:7101";
+  at(1).options.members[4] = recorded;  // `start_as` makes it stale
+  ASSERT_TRUE(start({4}) && start_as(1, "new", "stale"));
+  ASSERT_TRUE(run_until([&] { return at(1).node().raft().leader() != nobody; }, 30s));
+  at(1).node().transfer_leadership(NodeId(1), [](const Result<void>&) {});
+  ASSERT_TRUE(run_until([&] { return at(1).node().raft().leader() == NodeId(1); }, 10s));
+  ASSERT_TRUE(record_address(1));
+  EXPECT_EQ(at(1).node().status().members->find(NodeId(4))->address, recorded);
+}
+
 // Servers 4 to 6 run on copies of the volumes of 1 to 3. Their leader remembers starts that production has never had.
 TEST_P(OtherNames, ACopyOfTheWholeClusterLeavesTheOriginalAlone) {
   for (std::uint64_t id = 1; id <= 3; ++id) {
