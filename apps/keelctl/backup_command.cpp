@@ -23,7 +23,6 @@
 #include "keelkv/data/numbers.hpp"
 #include "keelkv/resp/resp_client.hpp"
 #include "runtime/tls/blocking.hpp"
-#include "server/admin/compat/refusal_texts.hpp"
 #include "server/replica/admin_client.hpp"
 
 namespace keelctl {
@@ -164,7 +163,7 @@ class KeelkvSource final : public keel::BackupSource {
       return keel::fail(ErrorCode::failed, at_node(fmt::format("this node requires a password: set --password-file, or "
                                                                "the environment variable {}; for a user, also --user",
                                                                password_variable)));
-    if (keel::compat::asks_for_tls(text)) return keel::fail(ErrorCode::failed, at_node(text + " (--tls-dir)"));
+    if (text.starts_with("ERR plain text")) return keel::fail(ErrorCode::failed, at_node(text + " (--tls-dir)"));
     if (text.starts_with("CLUSTERDOWN") || text.starts_with("TRYAGAIN"))
       return keel::fail(ErrorCode::failed, at_node(text + std::string(local_advice)));
     return keel::fail(ErrorCode::failed, at_node(text));

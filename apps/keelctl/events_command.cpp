@@ -26,7 +26,7 @@ struct ShownEvent {
   std::uint64_t number;
   std::string text;
   bool is_error;
-  std::string name = {};  // these two are empty if the node is of an older release
+  std::string name = {};  // these two are empty in the line about events that are gone
   std::string sentence = {};
 };
 

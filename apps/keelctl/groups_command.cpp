@@ -100,7 +100,7 @@ bool warn_if_catalogue_is_old(const AdminAnswer& host) {
   return true;
 }
 
-// "-" if the host has not sent the field, as one of an older release does not.
+// "-" if the host has not sent the field, as for the database of a host without ranges.
 std::string size_in(const boost::json::object& fields, std::string_view name) {
   return fields.contains(name) ? size_text(number_in(fields, name)) : "-";
 }
@@ -384,9 +384,8 @@ int import_group(const GroupsFlags& flags) {
   JsonObject body = new_group_in(flags);
   body.add("file", flags.file)
       .add("above", flags.fencing.above.value())
+      .add("above_term", flags.fencing.above_term.value())
       .add("keep_position", flags.fencing.keep_position);
-  // Older hosts refuse this field, so it is sent only if it is needed.
-  if (flags.fencing.above_term != keel::Term()) body.add("above_term", flags.fencing.above_term.value());
   return change_groups(flags, "import", body, fmt::format("imported group {}", flags.id));
 }
 

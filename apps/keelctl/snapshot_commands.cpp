@@ -102,7 +102,7 @@ struct SaveFlags {
   keel::Duration timeout = std::chrono::minutes(1);
 };
 
-// A local backup begins with a snapshot, so this needs no route of its own, and works with nodes of older releases.
+// A local backup begins with a snapshot, so this needs no route of its own.
 Result<std::string> save_on(const AdminNodes& nodes, std::size_t node, const SaveFlags& flags) {
   KEEL_ASSIGN(const keel::NodeReport report, nodes.report(node));
   if (report.groups && flags.group == 0)

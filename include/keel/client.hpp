@@ -67,8 +67,7 @@ struct ClientOptions {
 //
 // A restore or recovery begins a new history (HistoryId). The client moves on to a newer one, and from then
 // on takes the servers of an older one for unreachable. If the newer one does not come from the client's own, it first
-// looks for a leader of its own for at least two seconds. It never moves to a cluster that began empty. Servers before
-// Keel 0.4 do not say which history they have.
+// looks for a leader of its own for at least two seconds. It never moves to a cluster that began empty.
 //
 // At most 10,000 calls and 64 MiB of commands may be pending; further calls fail with `overloaded`. Groups with few
 // pending calls share a reserve of half as much again.
@@ -152,8 +151,7 @@ class Client {
     //   }
     //
     // Each answer is from a moment of its own. HostOptions::authorize gets only the query. Errors: as for `for_key`;
-    // `invalid` if the span is empty, or such a scan goes the other way than this read; `wrong_version` from a host of
-    // Keel 0.4.
+    // `invalid` if the span is empty, or such a scan goes the other way than this read.
     [[nodiscard]] std::future<Result<RangeAnswer>> read(std::string_view query, ReadOptions options = {}) const {
       auto [done, future] = make_future<RangeAnswer>();
       begin_read(*core_, *this, std::string(query), options, std::move(done));

@@ -44,7 +44,6 @@ struct FollowOptions {
   // The consumer gets the commands of the recipes (keel/recipes.hpp) in place of those of your state machine.
   bool of_recipes = false;
   // For the consumer of a range: a split comes in a batch, as a FollowedCommand, in place of the error `wrong_range`.
-  // Hosts of Keel 0.4 report no splits, so `next` then fails with `wrong_version`.
   bool delivers_splits = false;
 };
 
@@ -136,7 +135,7 @@ class Consumer {
   // restart.
   [[nodiscard]] Index position() const;
   // The history that `position` belongs to. Store it with the position, for FollowOptions::history. Its number is 0
-  // until a server of Keel 0.4 or later has answered.
+  // until a server has answered.
   [[nodiscard]] HistoryId history() const;
 
   // Ends a pending call, and all later ones, with `stopping`. Does not block. A name stays in force.

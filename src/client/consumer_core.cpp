@@ -347,8 +347,6 @@ void ConsumerCore::adopt_history() {
 }
 
 void ConsumerCore::take_batch(LogPart part) {
-  if (part.hides_splits && options_.delivers_splits)
-    return failed({ErrorCode::wrong_version, "a host is too old to report splits: upgrade all hosts"}, false);
   const bool has_moved = position_.exchange(part.next) != part.next;
   if (part.commands.empty() && now() < (has_moved ? deadline_ - options_.timeout / 2 : wait_ends_)) return step();
   const bool has_commands = !part.commands.empty();

@@ -1,6 +1,6 @@
 // Keeps a client in one history, and lets it move only to a newer one.
 //
-// The exchange uses pings with a body, which servers before 0.4 answer like any other ping:
+// The exchange uses pings with a body:
 //
 //   client   ping with id 0: the number of the history that the following requests are meant for, or 0
 //   server   answer with id 0: its HistoryRecord. It repeats this before its next answer whenever that has changed

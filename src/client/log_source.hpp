@@ -12,9 +12,8 @@ inline constexpr std::size_t max_batch_bytes = 4u << 20;
 
 // What one read of the log has found.
 struct LogPart {
-  FollowedBatch commands;
-  Index next;                 // where the next part begins
-  bool hides_splits = false;  // its server is too old to report them. Otherwise each comes in a part of its own
+  FollowedBatch commands;  // a split comes in a part of its own
+  Index next;              // where the next part begins
 };
 
 // A place in the state machine's own bytes of one snapshot. Members whose snapshots have the same index and checksum

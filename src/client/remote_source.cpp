@@ -25,15 +25,11 @@ void RemoteSource::ask(RequestKind kind, const FollowRequest& request, Duration 
 }
 
 void RemoteSource::read(Index from, std::size_t max_bytes, Duration wait, Duration timeout, Completion<LogPart> done) {
-  const auto decode = [from, is_of_group = group_ != GroupId()](const Answer& answer) -> Result<LogPart> {
-    auto part = decode_log_part_from(from, answer.body);
-    if (part) part->hides_splits = is_of_group && !check_extended(answer);
-    return part;
-  };
+  const auto decode = [from](const Answer& answer) { return decode_log_part_from(from, answer.body); };
   ask(RequestKind::follow, {from, bounded(max_bytes), wait}, timeout, decode, std::move(done));
 }
 
-// A request that does not ask for splits is all that a client of 0.4 sends, so the hosts take that as the sign.
+// The hosts take a request that does not ask for splits as the sign.
 void RemoteSource::announce() {
   connector_->call(
       {.kind = RequestKind::follow, .body = encode_body(FollowRequest{after_every_log, 1}), .group = group_},

@@ -162,7 +162,6 @@ void Service::serve_consumer(const Request& request, Reply reply) {
   }
 }
 
-// A client of 0.4 would take a split for a command.
 void Service::follow(const Request& request, const FollowRequest& asked, Reply reply) {
   const Duration wait = std::min({asked.wait, bounded_timeout(request.timeout), longest_follow_wait});
   auto send = [this, id = request.id, from = asked.from, has_splits = is_extended(request),

@@ -89,8 +89,7 @@ class KeyConsumer {
   // The next batch. It is empty if KeyFollowOptions::wait has passed, and no range had anything for these keys. An
   // error concerns one range: later calls try that one again, and go on with the others. Errors: those of
   // Consumer::next, but never `wrong_range`; `not_found` if no range has some of the keys, or theirs was removed;
-  // `wrong_version` from a host of Keel 0.4; `failed` if `key_of` throws. `loads_state` is the way out after
-  // `compacted`, and after a range was replaced.
+  // `failed` if `key_of` throws. `loads_state` is the way out after `compacted`, and after a range was replaced.
   [[nodiscard]] std::future<Result<KeyBatch>> next();
   void next(Completion<KeyBatch> done);
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/compat/unknown_question.hpp"
 #include "client/consumer_core.hpp"
 #include "client/follow_protocol.hpp"
 #include "client/pending_calls.hpp"
@@ -61,7 +60,6 @@ bool ConsumerName::is_missing_anywhere() const {
   return std::ranges::any_of(marks_, [](const auto& each) { return each.second.is_missing(); });
 }
 
-// A host of 0.5 knows of no groups.
 void ConsumerName::ask_for_groups(bool wants_all, Duration timeout, Completion<NamedGroups> done) {
   const NameQuestion question{needs_.name, needs_.keys, wants_all};
   needs_.call({.kind = RequestKind::read,
@@ -71,13 +69,7 @@ void ConsumerName::ask_for_groups(bool wants_all, Duration timeout, Completion<N
               timeout, [weak = weak_from_this(), done = std::move(done)](const Result<Answer>& answer) mutable {
                 const auto self = weak.lock();
                 if (self == nullptr) return;
-                if (answer) self->max_calls_ = most_calls_for_name;
-                if (answer) {
-                  done(decode_named_groups(answer->body));
-                } else {
-                  const bool is_old = compat::is_unknown_question(answer.error());
-                  done(is_old ? Result<NamedGroups>() : std::unexpected(answer.error()));
-                }
+                done(answer ? decode_named_groups(answer->body) : std::unexpected(answer.error()));
                 self->run_soon();
               });
 }
@@ -130,7 +122,7 @@ void ConsumerName::run() {
   }
   std::ranges::sort(due);
   if (next) next_run_.at(*next, [this] { run(); });
-  for (auto each = due.begin(); each != due.end() && calls_ < max_calls_; ++each)
+  for (auto each = due.begin(); each != due.end() && calls_ < most_calls_for_name; ++each)
     send(each->second, marks_.at(each->second));
   if (released_ && due.empty() && calls_ == 0) return std::exchange(released_, nullptr)(release_result_);
   needs_.changed();

@@ -90,8 +90,8 @@ class ConsumerName : public std::enable_shared_from_this<ConsumerName> {
   std::map<std::uint64_t, Mark> marks_;  // by group
   NamedGroups strays_;
   std::size_t calls_ = 0;
-  std::size_t awaited_calls_ = 0;                  // the first attempts among them, and the first question
-  std::size_t max_calls_ = max_consumer_requests;  // hosts of 0.5 take no more
+  std::size_t awaited_calls_ = 0;  // the first attempts among them, and the first question
+
   ScopedTimer next_run_{needs_.executor};
   ScopedTimer next_question_{needs_.executor};
   bool runs_soon_ = false;

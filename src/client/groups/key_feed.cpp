@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "client/compat/unknown_question.hpp"
 #include "client/groups/span_protocol.hpp"
 #include "client/pending_calls.hpp"
 #include "core/base/text.hpp"
@@ -23,18 +22,15 @@ namespace {
 // Hosts that have nothing new are asked again while another one is awaited, so each must wait a little.
 constexpr Duration shortest_poll = std::chrono::milliseconds(100);
 
-Result<FoundRanges> ranges_in(const Result<Answer>& answer, const std::string& key, bool are_ancestors) {
+Result<FoundRanges> ranges_in(const Result<Answer>& answer, const std::string& key) {
   if (!answer) return std::unexpected(answer.error());
-  if (are_ancestors) KEEL_TRY(check_extended(*answer));
   KEEL_ASSIGN(auto found, decode_found_ranges(answer->body));
   if (found.empty() || !KeyRange{found.front().begin, found.front().end}.contains(key))
     return fail(ErrorCode::corrupt, "a server has named a range that does not have the key");
   return found;
 }
 
-// A host of 0.5 names no merges.
 Result<MergeAnswer> merges_in(const Result<Answer>& answer, std::size_t places) {
-  if (!answer && compat::is_unknown_question(answer.error())) return MergeAnswer(places);
   if (!answer) return std::unexpected(answer.error());
   KEEL_ASSIGN(auto merges, decode_merge_answer(answer->body));
   if (merges.size() != places || std::ranges::none_of(merges, &MergeFacts::is_known))
@@ -168,8 +164,7 @@ void KeyFeed::give_turns() {
     idle_.push_back(part);
     return part->has_turn = true;
   };
-  const std::size_t most = poller_->is_refused() ? max_own_readers_without_polls : max_own_readers;
-  while (own_readers_ < most && !to_follow_.empty())
+  while (own_readers_ < max_own_readers && !to_follow_.empty())
     own_readers_ += take_first(to_follow_) ? 1 : 0;
   while (!is_loading_ && !to_load_.empty())
     is_loading_ = take_first(to_load_);
@@ -194,9 +189,9 @@ void KeyFeed::start_call(Part& part) {
     part.first_available = part.at.next.next();  // a snapshot of the range's birth would lead here again
     return load_again(part);
   }
-  const bool reads_alone = part.needs_own_reader || poller_->is_refused();
-  if (waits || reads_alone) part.route.history.reset();
-  if (!waits && reads_alone) return part.has_turn ? read_alone(part) : to_follow_.push_back(part.weak_from_this());
+  if (waits || part.needs_own_reader) part.route.history.reset();
+  if (!waits && part.needs_own_reader)
+    return part.has_turn ? read_alone(part) : to_follow_.push_back(part.weak_from_this());
   give_up_turn(part);
   part.is_passive = true;
   if (waits) return waiting_.push_back(part.weak_from_this());
@@ -254,7 +249,7 @@ void KeyFeed::read_alone(Part& part) {
 }
 
 void KeyFeed::take_ranges(Part& part, Result<Answer> answer) {
-  const Result<FoundRanges> found = ranges_in(answer, part.at.keys.begin, !part.needs_state());
+  const Result<FoundRanges> found = ranges_in(answer, part.at.keys.begin);
   if (!found) return take_error(part, found.error());
   part.has_no_range = false;
   idle_.push_back(part.weak_from_this());

@@ -30,7 +30,7 @@ namespace keel::client {
 // first read in a group. A part that loads a state takes all keys of that range.
 //
 // A RangePoller reads the logs. A part has a Consumer, and so a connection, of its own only for a snapshot, after an
-// error that another replica may not have, in another history, and with hosts of 0.5.
+// error that another replica may not have, and in another history.
 //
 // A part's position changes only while a call is pending, and goes out with the next batch. The call after that batch
 // acknowledges it, and only then may the consumer's name let go of the log before it. Lives on the hub's executor,
@@ -39,7 +39,6 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
  public:
   // So many parts at a time follow with a Consumer of their own.
   static constexpr std::size_t max_own_readers = 4;
-  static constexpr std::size_t max_own_readers_without_polls = 64;
 
   struct Sources {
     std::function<std::unique_ptr<LogSource>(GroupId)> log_of;

@@ -1,6 +1,6 @@
 // How a client finds all hosts of a cluster from any one of them: docs/internals/formats.md.
 //
-// The exchange uses a ping with a body, which replicas and hosts before 0.5 answer like any other ping:
+// The exchange uses a ping with a body, which replicas answer like any other ping:
 //
 //   client   ping with the id `hosts_ping`
 //   host     answer with that id: each host of the cluster, with the addresses that it has reported

@@ -1,7 +1,6 @@
 // What a consumer of keys asks a host about many ranges at once: docs/internals/formats.md.
 //
-// A poll is a follow request for one of its ranges, whose name field has the question. A host of 0.5 ignores that field,
-// and answers for that range alone.
+// A poll is a follow request for one of its ranges, whose name field has the question.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +13,7 @@
 namespace keel::client {
 
 inline constexpr std::uint64_t sequence_of_polls = 2;
-inline constexpr LogPosition answer_to_poll{Term(), Index(3)};
+inline constexpr LogPosition answer_to_poll{Term(), Index(3)};  // clients of 0.6 check this position
 [[nodiscard]] inline bool is_poll(const Request& request) {
   return request.kind == RequestKind::follow && request.sequence == sequence_of_polls && request.group != GroupId();
 }

@@ -109,15 +109,12 @@ void RangePoller::send_to(std::size_t server, Duration wait) {
               });
 }
 
-// Only a host that has taken the poll for a request about one range answers `not_leader`.
 void RangePoller::answered(const Sent& sent, const Result<Answer>& answer) {
   Share& share = shares_[sent.server];
   --share.pending;
-  Result<PollAnswer> all = fail(ErrorCode::wrong_version, "a host is too old for polls");
-  if (!answer) all = std::unexpected(answer.error());
-  if (answer && answer->position == answer_to_poll) all = decode_poll_answer(answer->body);
+  const Result<PollAnswer> all = answer ? decode_poll_answer(answer->body) : std::unexpected(answer.error());
   if (!all) {
-    const bool may_pass = is_temporary(all.error().code) && all.error().code != ErrorCode::not_leader;
+    const bool may_pass = is_temporary(all.error().code);
     for (auto& [key, watch] : std::exchange(share.watches, {})) {
       may_pass ? try_elsewhere(std::move(watch), sent.server + 1, all.error()) : give_up(std::move(watch), all.error());
     }
@@ -172,7 +169,6 @@ void RangePoller::try_elsewhere(Watch watch, std::size_t next_server, const Erro
 }
 
 void RangePoller::give_up(Watch watch, Error why) {
-  refused_until_ = executor_.now() + time_without_polls;
   if (const auto route = watch.route.lock()) route->failures = 0;
   watch.done({std::unexpected(std::move(why)), true});
 }

@@ -20,9 +20,6 @@ namespace keel::client {
 // executor.
 class RangePoller {
  public:
-  // After a host has refused a poll, as those of 0.5 do, `is_refused` stays true for so long.
-  static constexpr Duration time_without_polls = std::chrono::seconds(30);
-
   // What the poller has learned about reading one range. The caller keeps it from one `watch` to the next.
   struct Route {
     NodeId host = nobody;                   // the preferred one
@@ -34,7 +31,7 @@ class RangePoller {
   };
   struct News {
     Result<LogPart> part;  // an error has lasted for the timeout, unless `needs_own_reader`
-    // A Consumer must read this range, because only that compares the replicas and works with every host.
+    // A Consumer must read this range, because only that compares the replicas.
     bool needs_own_reader = false;
     HistoryRecord history = {};
   };
@@ -59,7 +56,6 @@ class RangePoller {
   // Whether no range had anything new in a request that was sent since `begin_round`.
   void begin_round() { ++round_; }
   [[nodiscard]] bool is_quiet() const;
-  [[nodiscard]] bool is_refused() const { return executor_.now() < refused_until_; }
 
  private:
   struct Watch {
@@ -103,7 +99,6 @@ class RangePoller {
   std::vector<Watch> unplaced_;
   std::deque<Share> shares_;  // by server
   std::uint64_t round_ = 0;
-  Instant refused_until_ = Instant::min();
   ScopedTimer wake_{executor_};
   Instant wake_time_;
   bool is_closed_ = false;

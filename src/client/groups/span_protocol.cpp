@@ -43,11 +43,6 @@ Result<Body> decode_span_body(std::string_view text) {
 
 }  // namespace
 
-Result<void> check_extended(const Answer& answer) {
-  if (answer.position == extended_answer) return {};
-  return fail(ErrorCode::wrong_version, "a host is too old to follow keys across splits: upgrade all hosts");
-}
-
 // No bound of a range is longer than `max_key_bytes`. So no range begins between `end` and the last such key before it.
 std::string SpanQuestion::routing_key() const {
   if (!reverse) return keys.begin;
@@ -84,7 +79,6 @@ std::string_view span_in(const Request& request) {
 
 Result<RangeAnswer> range_answer_of(const SpanQuestion& question, const Result<Answer>& answer) {
   if (!answer) return std::unexpected(answer.error());
-  KEEL_TRY(check_extended(*answer));
   KEEL_ASSIGN(auto part, decode_span_answer(answer->body));
   const KeyRange& all = question.keys;
   const bool is_next = question.reverse ? part.keys.end == all.end : part.keys.begin == all.begin;

@@ -1,7 +1,6 @@
 // What clients and hosts say about spans of keys: docs/internals/formats.md.
 //
-// Reads and consumers have no use for Request::sequence, and hosts of 0.4 ignore it there. So a client sets it to ask for
-// more than those can give, and a host that has understood says so in Answer::position.
+// Reads and consumers have no other use for Request::sequence, so a client sets it to extend such a request.
 #pragma once
 
 #include <string>
@@ -13,10 +12,8 @@
 
 namespace keel::client {
 
-inline constexpr LogPosition extended_answer{Term(), Index(1)};
+inline constexpr LogPosition extended_answer{Term(), Index(1)};  // clients of 0.6 check this position
 [[nodiscard]] inline bool is_extended(const Request& request) { return request.sequence != 0; }
-// For the answer to an extended request. Error: `wrong_version`.
-[[nodiscard]] Result<void> check_extended(const Answer& answer);
 
 // The keys that a read is for.
 struct SpanQuestion {

@@ -31,15 +31,6 @@ void fields(auto& io, Of<Hello> auto& hello) {
 }
 void fields(auto& io, Of<Welcome> auto& welcome) { io(welcome.refusal, welcome.reason); }
 
-// The hello of release 0.1 has the same version number, but other fields.
-bool is_hello_of_first_release(Reader reader) {
-  Hello old;
-  Incarnation incarnation;
-  reader(old.cluster, old.cluster_name, old.node, old.expects, incarnation, old.min_format, old.max_format,
-         old.member_data);
-  return reader.ok() && reader.left() == 0;
-}
-
 template <class Handshake>
 std::vector<std::byte> encode_any(const Handshake& handshake) {
   std::vector<std::byte> bytes(max_hello_bytes);
@@ -81,13 +72,9 @@ Result<Handshake> decode_any(ByteView bytes) {
                 fmt::format("handshake version {}, this build supports version {}", its_version, version));
   }
   if (what != static_cast<std::uint8_t>(what_of(handshake))) return corrupt("unexpected message type");
-  const Reader at_fields = reader;
   fields(reader, handshake);
   if (reader.ok() && reader.left() == 0) return handshake;
-  if (what_of(handshake) != What::hello || !is_hello_of_first_release(at_fields)) return corrupt("field out of range");
-  return fail(ErrorCode::wrong_version,
-              "one side runs Keel 0.1, which cannot be in a cluster with later releases: stop all nodes, and convert "
-              "each with `keelctl upgrade`");
+  return corrupt("field out of range");
 }
 
 }  // namespace

@@ -86,9 +86,9 @@ GroupId FairQueue::drop_largest() {
 namespace {
 
 // A HostHeartbeat is the name in a DataRequest of this group, which travels in order with Raft's heartbeats. The
-// request's offset has the sender's free bytes, inverted. Version 0.3 sends 0 there, and ignores it.
+// request's offset has the sender's free bytes, inverted.
 constexpr GroupId group_of_heartbeats{~std::uint64_t{1}};
-// The request's tag. Releases before 0.5 send 0, and ignore it. They are sent no reports.
+// The request's tag.
 constexpr std::uint64_t tag_of_heartbeats = 1;
 constexpr std::uint64_t tag_of_reports = 2;
 constexpr std::uint64_t tag_of_removal_notes = 3;
@@ -180,7 +180,7 @@ void HostLinks::heartbeat(const HostHeartbeat& own, std::uint64_t free_bytes) {
 void HostLinks::report(const HostReport& own) {
   const DataRequest chunk{.tag = tag_of_reports, .name = Payload::copy_of(encode_host_report(own))};
   for (const auto& [id, peer] : peers_) {
-    if (peer.is_up && peer.sends_reports) send({group_of_heartbeats, self_, id, chunk, sender_});
+    if (peer.is_up) send({group_of_heartbeats, self_, id, chunk, sender_});
   }
 }
 
@@ -317,7 +317,6 @@ void HostLinks::receive(PeerMessage&& message) {
     return;
   }
   peers_[message.from].free_bytes = ~chunk->offset;
-  peers_[message.from].sends_reports = chunk->tag != 0;
   if (auto heartbeat = decode_record<HostHeartbeat>(chunk->name.bytes()))
     take_heartbeat(message.from, std::move(*heartbeat));
 }

@@ -113,7 +113,7 @@ struct HostTroubles {
 // What a host knows of another one, from its heartbeats.
 struct PeerHost {
   HostHeartbeat last = {};  // the peer's last heartbeat, without `sleep` and `wake`
-  // The peer's SpaceLedger::reported_bytes. Version 0.3 reports none, which counts as unlimited.
+  // The peer's SpaceLedger::reported_bytes.
   std::uint64_t free_bytes = ~std::uint64_t{0};
   Instant heard_at{};
   bool is_up = false;
@@ -123,7 +123,6 @@ struct PeerHost {
   Duration stalled_for{};
   // The times of recent leadership transfers to the peer, which its heartbeats may not count yet.
   std::deque<Instant> handed_at = {};
-  bool sends_reports = false;  // releases before 0.5 do not
 };
 
 // Carries the messages of all groups of a host over the connections of its catalogue, and the heartbeats between the

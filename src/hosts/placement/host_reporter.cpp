@@ -62,12 +62,9 @@ void HostReporter::set_names(std::vector<NameReport::Name> lagging, std::map<Gro
   first_held_ = std::move(first_held);
 }
 
-// A host that has gone back to a release without reports must not be judged by its last one.
 const HostReport* HostReporter::report_of(NodeId host) const {
   const auto found = reports_.find(host);
-  const auto peer = needs_.links.peers().find(host);
-  const bool is_outdated = peer != needs_.links.peers().end() && peer->second.is_up && !peer->second.sends_reports;
-  return found == reports_.end() || is_outdated ? nullptr : &found->second;
+  return found == reports_.end() ? nullptr : &found->second;
 }
 
 std::uint64_t HostReporter::own_bytes() const {

@@ -228,7 +228,6 @@ Sites Placer::observe_sites(bool looks_at_disks) const {
                        !needs_.management.may_be_leaving(member.id, true);
     if (described != state().hosts.end()) site.zone = described->second.zone;
     if (before != sites_.end()) site.replicas = before->replicas;
-    site.sends_reports = member.id == needs_.links.self() || (site.is_up && peer->second.sends_reports);
     if (const HostReport* const report = needs_.reporter.report_of(member.id)) {
       const bool is_kept = !looks_at_disks && before != sites_.end() && before->disk.is_known();
       site.disk = is_kept ? before->disk : DiskLoad(report->disk);

@@ -387,7 +387,7 @@ void Planning::relieve_full_disks() {
 bool Planning::may_even_out() const {
   const auto is_settled = [](const PlacementHost& each) {
     if (!each.is_up) return each.is_dead || each.replicas == 0;
-    return !each.is_eligible || !each.sends_reports || each.disk.is_known();
+    return !each.is_eligible || each.disk.is_known();
   };
   return plan_.replacements.empty() && std::ranges::all_of(sites_, is_settled) &&
          (!knows_disks_ || unmeasured_ <= catalogue_.groups.size() / groups_per_unmeasured);

@@ -28,7 +28,6 @@ struct PlacementHost {
   bool is_on_probation = false;  // it is up, and has failed too recently to be well
   bool has_given_up = false;     // an unfit replica was moved away from it lately
   bool has_last_copy = false;    // of some writes, perhaps. It keeps its replicas unless it dies or is emptied
-  bool sends_reports = false;    // of its disk and its replicas. Releases before 0.5 do not
   DiskLoad disk = {};            // without replicas: `plan_moves` adds those
 
   [[nodiscard]] bool shares_zone_with(const PlacementHost& other) const {

@@ -115,13 +115,12 @@ std::vector<NameReport::Name> NameKeeper::only_lagging(std::vector<NameReport::N
   return names;
 }
 
-// Returns the hosts whose lagging names are known. Those of an older release count as having none.
+// Returns the hosts whose lagging names are known.
 std::set<NodeId> NameKeeper::take_reports() {
   std::set<NodeId> informed{needs_.links.self()};
   for (const auto& [host, peer] : needs_.links.peers()) {
     const HostReport* const report = peer.is_up ? needs_.reporter.report_of(host) : nullptr;
-    if (peer.is_up && (!peer.sends_reports || (report != nullptr && (!report->names || report->names->is_known))))
-      informed.insert(host);
+    if (report != nullptr && (!report->names || report->names->is_known)) informed.insert(host);
     if (report == nullptr || !report->names) continue;
     for (const NameReport::Name& each : report->names->lagging)
       lagging_.emplace(each.group, each);

@@ -13,10 +13,9 @@ RemovalWatch::RemovalWatch(Needs needs) : needs_(std::move(needs)) {
   });
 }
 
-// A peer of an older release cannot be asked.
 bool RemovalWatch::was_asked(NodeId host, const PeerHost& peer) const {
   const auto asked = asked_runs_.find(host);
-  return peer.is_up && (!peer.sends_reports || (asked != asked_runs_.end() && asked->second == peer.last.run));
+  return peer.is_up && asked != asked_runs_.end() && asked->second == peer.last.run;
 }
 
 bool RemovalWatch::awaits_answers() const {
@@ -71,7 +70,7 @@ void RemovalWatch::ask_peer_ahead() {
   const Index wanted = std::exchange(ahead_, {});
   NodeId chosen = nobody;
   for (const auto& [host, peer] : needs_.links.peers()) {
-    if (!peer.is_up || !peer.sends_reports) continue;
+    if (!peer.is_up) continue;
     ahead_ = std::max(ahead_, peer.last.followed);
     if (peer.last.followed >= wanted && (chosen == nobody || (chosen <= last_ahead_ && host > last_ahead_)))
       chosen = host;

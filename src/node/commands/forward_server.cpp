@@ -40,7 +40,7 @@ void ForwardServer::append(NodeId from, const ForwardRequest& request, const Res
       return std::unexpected(std::move(*refused));
     }
     if (raft.role() != RoleName::leader) return std::unexpected(node.not_leader_error());
-    if (member_changes.is_judged_by_old_list(from, request.tag))
+    if (member_changes.is_judged_by_old_list(request.tag))
       return fail(ErrorCode::no_leader, "the sender has judged this command by an old access list");
     if (auto refused = versions.check_command(request.kind, request.command.bytes()))
       return std::unexpected(std::move(*refused));

@@ -8,10 +8,9 @@
 namespace keel {
 namespace {
 
-// Only the leader is sure of the format level, and it sends only an error code. A leader of version 0.2.0 refuses the
-// entry's kind as `invalid`.
+// Only the leader is sure of the format level, and it sends only an error code.
 Error explain_refused_hold(const Error& why) {
-  if (why.code == ErrorCode::wrong_version || why.code == ErrorCode::invalid) {
+  if (why.code == ErrorCode::wrong_version) {
     return {ErrorCode::wrong_version,
             "named consumers need format level 2: raise it with `keelctl settings format_level=2`"};
   }

@@ -189,24 +189,14 @@ ClusterChange MemberChanges::with_revocations(const MembershipChange& change, co
   return cluster;
 }
 
-// The peer's progress says little about an earlier message, because an acknowledgement can overtake a command. But it is
-// all that release 0.3 tells, and that release never confirms its list.
-bool MemberChanges::is_judged_by_old_list(NodeId peer, std::uint64_t tag) const {
-  if (formats.reads(peer, format_with_histories)) {
-    // While a restriction is being set or lifted, the sender may know either list.
-    const Configurations& known = raft.configurations();
-    return !AccessRestrictions(known.at(std::max(raft.commit(), Index(1)))->access).are_all_in(tag) &&
-           !AccessRestrictions(known.current()->access).are_all_in(tag);
-  }
-  const auto* leader = std::get_if<Leader>(&raft.role_state());
-  if (leader == nullptr || last_access_change_.term != raft.term()) return false;
-  const LogPosition needed = is_changing(raft) ? completed_access_change_ : last_access_change_;
-  const auto progress = std::ranges::find(leader->peers, peer, &Progress::id);
-  return progress == leader->peers.end() || progress->match < needed.index;
+// While a restriction is being set or lifted, the sender may know either list.
+bool MemberChanges::is_judged_by_old_list(std::uint64_t tag) const {
+  const Configurations& known = raft.configurations();
+  return !AccessRestrictions(known.at(std::max(raft.commit(), Index(1)))->access).are_all_in(tag) &&
+         !AccessRestrictions(known.current()->access).are_all_in(tag);
 }
 
 void MemberChanges::run() {
-  if (!is_changing(raft)) completed_access_change_ = last_access_change_;
   for (auto change = changes_.begin(); change != changes_.end();) {
     ChangeEnd end = advance(*change);
     if (end) node.completions().add<Index>(std::move(change->done), std::move(*end));
@@ -290,7 +280,6 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
   if (proposed) {
     change.step = *proposed;
     change.is_last_step = learners.empty();
-    if (change.is_last_step && change.cluster.access) last_access_change_ = *proposed;
     for (const MemberChange& learner : learners)
       change.added.push_back(learner.id);
     return std::nullopt;

@@ -59,7 +59,7 @@ class MemberChanges : private MemberChangesNeeds {
   void end_all(const Error& why);
   // On a leader: whether the peer has admitted the forwarded command with this tag before it knew of a committed change
   // of the access list, and without confirming its list.
-  [[nodiscard]] bool is_judged_by_old_list(NodeId peer, std::uint64_t tag) const;
+  [[nodiscard]] bool is_judged_by_old_list(std::uint64_t tag) const;
 
  private:
   void forward_holds(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done);
@@ -72,8 +72,6 @@ class MemberChanges : private MemberChangesNeeds {
   void remove_added_learners(const MembershipChange& change);
 
   std::list<MembershipChange> changes_;  // oldest first
-  LogPosition last_access_change_;       // the last change of the access list that this node has proposed
-  LogPosition completed_access_change_;  // the latest value of `last_access_change_` that is complete
   bool holds_removals_ = false;
   ClaimedAddress claimed_address_;  // null unless a server knows the claims
 };

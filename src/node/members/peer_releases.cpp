@@ -69,7 +69,7 @@ bool PeerReleases::are_all_different() const {
   SmallSet<std::uint64_t> names;
   for (const NodeId id : raft_.cluster().incoming()) {
     const MemberRelease* const report = find(id);
-    if (id != raft_.options().id && (report == nullptr || report->is_of_older_keel)) return false;
+    if (id != raft_.options().id && report == nullptr) return false;
     if (!names.insert(report == nullptr ? own_ : report->name).second) return false;
   }
   return names.size() > 2;

@@ -14,10 +14,8 @@ struct MemberRelease {
   StateRank rank = StateRank::replaying;
   Index trusted_until = {};  // only for a matching state
   bool serves = false;       // it has compared its state, or needs no comparison
-  bool runs_era = false;     // not sent
   bool is_held = false;
   bool is_accepted = false;
-  bool is_of_older_keel = false;  // 0.5, which needs the leader's results whatever its rank
 
   bool operator==(const MemberRelease&) const = default;
 };

@@ -1,13 +1,15 @@
-// A report and its answer are both ResultReport::Kind::age. Keel 0.5 sends no hashes in it, and ignores them.
+// A report and its answer are both ResultReport::Kind::age.
 //
-//            index                                         method  digest                    hashes
-//   report   a rank for a leader of 0.5, the best lowest   0       the release               bits, trusted_until (2)
-//   answer   that of the report                            1       where the leader started  bits, those of the report
+//            index                                     method  digest                    hashes
+//   report   at least the number of the hashes         0       the release               bits, trusted_until (2)
+//   answer   that of the report                        1       where the leader started  bits, those of the report
 #include "node/members/release_reports.hpp"
 
 #include <algorithm>
 #include <array>
 #include <utility>
+
+#include <fmt/format.h>
 
 namespace keel {
 namespace {
@@ -16,7 +18,8 @@ namespace {
 constexpr int most_repeats_of_report = 20;
 
 constexpr std::uint32_t is_answer = 1;
-constexpr Index old_rank_of_other_release{std::uint64_t{1} << 62};
+constexpr std::size_t hashes_in_report = 3;
+constexpr std::size_t hashes_in_answer = 2;
 constexpr unsigned state_rank_bits = 4;
 constexpr std::array report_flags = {&MemberRelease::serves, &MemberRelease::is_held, &MemberRelease::is_accepted};
 constexpr std::array answer_flags = {&LeaderRelease::is_trusted,      &LeaderRelease::decides,
@@ -39,25 +42,15 @@ std::uint32_t report_bits(const MemberRelease& report) {
   return std::to_underlying(report.rank) | (pack_flags(report, report_flags) << state_rank_bits);
 }
 
-// A leader of 0.5 gives way to any lower rank, so a node that would give way in turn reports a very high one.
-ResultReport as_age(const MemberRelease& report, Index start) {
+ResultReport as_age(const MemberRelease& report) {
   const std::uint64_t until = report.trusted_until.value();
-  const Index other = old_rank_of_other_release + (old_rank_of_other_release.value() / 2);
   return {.kind = ResultReport::Kind::age,
-          .index = report.rank == StateRank::current ? std::max(start, Index(3)) : other,
+          .index = Index(hashes_in_report),
           .digest = report.name,
           .hashes = {report_bits(report), static_cast<std::uint32_t>(until >> 32), static_cast<std::uint32_t>(until)}};
 }
 
-// A member of 0.5 tells only whether it runs the era's release, and judges its own state if it gets the lead.
-MemberRelease release_in(const ResultReport& age, std::uint64_t era) {
-  if (age.hashes.size() < 3) {
-    const bool runs_era = age.index < old_rank_of_other_release;
-    return {.name = runs_era ? era : 0,
-            .rank = runs_era ? StateRank::current : StateRank::trusted,
-            .serves = age.index < unknown_end.index,
-            .is_of_older_keel = true};
-  }
+MemberRelease release_in(const ResultReport& age) {
   const auto rank = static_cast<StateRank>(age.hashes[0] & ((1u << state_rank_bits) - 1));
   MemberRelease report{.name = age.digest,
                        .rank = rank > StateRank::current ? StateRank::unfit : rank,
@@ -76,7 +69,6 @@ void ReleaseReports::report(const std::optional<MemberRelease>& own) {
   }
   if (!own) return due_.reset();
   if (told_ != own) {
-    if (!told_ || !told_->serves) serves_since_ = now;
     told_ = own;
     is_answered_ = false;
     repeats_left_ = most_repeats_of_report;
@@ -86,42 +78,44 @@ void ReleaseReports::report(const std::optional<MemberRelease>& own) {
   if (repeats_left_ == 0 && (!answer_ || (answer_->decides && is_current))) return due_.reset();
   if (now < due_.value_or(now)) return;
   due_ = now + raft.options().heartbeat_interval;
-  messenger.send(raft.leader(), message_of(as_age(*own, node.last_index_at_start())));
-  if (answer_ && is_leader_older_ && own->serves && !own->runs_era)
-    messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::runs_fix}));
+  messenger.send(raft.leader(), message_of(as_age(*own)));
   if (!answer_ && !is_current && repeats_left_ < most_repeats_of_report)
     messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::ask_results}));  // for `records_nothing`
   repeats_left_ = std::max(repeats_left_ - 1, 0);
 }
 
-// A leader of 0.5 does not say whether it hands over, so it gets the time for that.
 bool ReleaseReports::leader_stays() const {
   if (term_ != raft.term() || !told_ || !told_->serves) return false;
   if (!answer_) return repeats_left_ == 0;
-  if (is_leader_older_) return node.now() >= serves_since_ + raft.options().election_timeout;
   return is_answered_ && answer_->decides && !answer_->hands_over;
 }
 
-std::optional<MemberRelease> ReleaseReports::receive(NodeId from, const ResultReport& age, std::uint64_t era) {
+std::optional<MemberRelease> ReleaseReports::receive(NodeId from, const ResultReport& age) {
   node.steady().end();
+  if (age.hashes.size() < (age.method == is_answer ? hashes_in_answer : hashes_in_report)) {
+    if (!std::exchange(has_warned_of_old_peer_, true)) {
+      node.record(OptionsWarning{
+          fmt::format("node {} runs Keel 0.5, with which this node cannot compare releases: run 0.6 on all nodes first",
+                      from.value())});
+    }
+    return std::nullopt;
+  }
   if (age.method == is_answer && from == raft.leader()) take_answer(age);
   if (age.method == is_answer || raft.role() != RoleName::leader || !raft.cluster().is_member(from))
     return std::nullopt;
-  return release_in(age, era);
+  return release_in(age);
 }
 
 void ReleaseReports::answer(NodeId peer, const ResultReport& age, const LeaderRelease& own) {
   ResultReport answer{ResultReport::Kind::age, age.index, is_answer, node.last_index_at_start().value()};
-  if (!age.hashes.empty()) answer.hashes = {pack_flags(own, answer_flags), age.hashes.front()};
+  answer.hashes = {pack_flags(own, answer_flags), age.hashes.front()};
   if (answer.hashes.size() <= answer.index.value()) messenger.send(peer, message_of(answer));
 }
 
 void ReleaseReports::take_answer(const ResultReport& age) {
   if (term_ != raft.term() || !told_) return;
-  is_leader_older_ = age.hashes.size() < 2;
-  answer_.emplace();
-  if (!is_leader_older_) unpack_flags(age.hashes[0], *answer_, answer_flags);
-  is_answered_ = is_leader_older_ || age.hashes[1] == report_bits(*told_);
+  unpack_flags(age.hashes[0], answer_.emplace(), answer_flags);
+  is_answered_ = age.hashes[1] == report_bits(*told_);
   repeats_left_ = is_answered_ ? 0 : std::max(repeats_left_, 1);
 }
 

@@ -8,7 +8,7 @@
 
 namespace keel {
 
-// What a leader answers to a MemberRelease. The defaults describe a leader with Keel 0.5, which says nothing.
+// What a leader answers to a MemberRelease.
 struct LeaderRelease {
   bool is_trusted = true;
   bool decides = true;  // its results are those that callers get
@@ -40,9 +40,8 @@ class ReleaseReports : private ReleaseReportsNeeds {
   // Whether the leader knows that this node serves, and stays the leader all the same.
   [[nodiscard]] bool leader_stays() const;
 
-  // Returns the report of a follower of this leader, which `answer` must follow. `era` stands in for a name that Keel 0.5
-  // does not send.
-  [[nodiscard]] std::optional<MemberRelease> receive(NodeId from, const ResultReport& age, std::uint64_t era);
+  // Returns the report of a follower of this leader, which `answer` must follow.
+  [[nodiscard]] std::optional<MemberRelease> receive(NodeId from, const ResultReport& age);
   void answer(NodeId peer, const ResultReport& age, const LeaderRelease& own);
 
  private:
@@ -52,9 +51,8 @@ class ReleaseReports : private ReleaseReportsNeeds {
   std::optional<MemberRelease> told_;
   std::optional<LeaderRelease> answer_;
   bool is_answered_ = false;
-  bool is_leader_older_ = false;  // it runs Keel 0.5
+  bool has_warned_of_old_peer_ = false;
   int repeats_left_ = 0;
-  Instant serves_since_{};  // by the reports
   std::optional<Instant> due_;
 };
 

@@ -148,13 +148,12 @@ std::optional<MemberRelease> ReleaseAdmission::own_report() {
       .rank = rank,
       .trusted_until = rank == StateRank::matching ? trust.trusted_until() : Index(),
       .serves = caught_up_at_ && state.release().is_compared && !state.refuses_callers() && !state.is_broken(),
-      .runs_era = trust.runs_era(),
       .is_held = state.release().is_held,
       .is_accepted = is_accepted_};
 }
 
 void ReleaseAdmission::handle_report(NodeId from, const ResultReport& age) {
-  const auto report = reports.receive(from, age, state.trust().era().value_or(0));
+  const auto report = reports.receive(from, age);
   if (!report) return;
   peers.set(from, *report);
   if (peers.are_all_different() && !std::exchange(has_warned_of_names_, true)) {

@@ -74,9 +74,8 @@ Claim LeaderChoice::claim_of(NodeId peer) const {
   const MemberRelease* const report = report_of(peer);
   if (report == nullptr) return {};
   const auto fitness = hand_over.peer_fitness().find(peer);
-  const bool is_known = fitness != hand_over.peer_fitness().end();
-  if (is_known ? fitness->second == Fitness::broken : !report->serves && report->is_of_older_keel)
-    return {.rank = is_known ? StateRank::unfit : StateRank::replaying};
+  if (fitness != hand_over.peer_fitness().end() && fitness->second == Fitness::broken)
+    return {.rank = StateRank::unfit};
   return {report->rank == StateRank::trusted && peers.has_majority(report->name), report->rank, report->trusted_until};
 }
 

@@ -15,9 +15,7 @@ constexpr std::size_t max_held_replies = 1u << 16;
 constexpr std::size_t sent_reply_overhead = 32;
 
 // A peer that has not reported yet may be provisional.
-bool needs_results(const MemberRelease* peer) {
-  return peer == nullptr || peer->rank != StateRank::current || peer->is_of_older_keel;
-}
+bool needs_results(const MemberRelease* peer) { return peer == nullptr || peer->rank != StateRank::current; }
 
 }  // namespace
 

@@ -21,7 +21,7 @@ inline constexpr unsigned forward_count_bits = 38;
 
 // The parts of the access list that lock out callers once they are set. A follower that lacks them does not confirm its
 // list before it forwards those callers' commands. So each tag records which of them its sender knew, and the leader
-// compares that with its own list. Release 0.3 draws these bits at random, and ignores them.
+// compares that with its own list.
 class AccessRestrictions {
  public:
   AccessRestrictions() = default;

@@ -32,8 +32,7 @@ struct ResultReport {
     ask_results,          // message to the leader
     ask_comparison,       // message to the leader, for a comparison after `index`; with method 1, a name is enough
     records_nothing,      // message: the answer of a leader whose state machine records no results
-    runs_fix,             // message to a leader with Keel 0.5: the sender runs another release
-    age,                  // message: a follower's MemberRelease, or the leader's answer; see ReleaseReports
+    age = 8,              // message: a follower's MemberRelease, or the leader's answer; see ReleaseReports
     ask_digest,           // message to a leader that hands over at `index`, and is to wait for `digest` microseconds
     vouches_for_nothing,  // message from such a leader which has nothing to compare with
     compares_later,       // message: the answer of a leader that must rest, save or digest first

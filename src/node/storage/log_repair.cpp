@@ -199,13 +199,8 @@ bool LogRepair::may_have_last_copies() const {
   });
 }
 
-// Peers of version 0.2 are not asked, because they would pass the request to its gate.
 void LogRepair::ask_for_entry(Index index) {
   for (const auto& [peer, report] : formats.by_member()) {
-    if (report.newest < format_with_directories) {
-      if (peer == raft.leader()) damaged_.peer_lacks(true, false);
-      continue;
-    }
     const DataRequest request{.tag = tag_of_entry(options, index), .offset = index.value(), .max_bytes = 0, .name = {}};
     if (raft.cluster().is_member(peer)) messenger.send(peer, request);
   }

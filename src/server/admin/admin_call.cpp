@@ -10,7 +10,6 @@
 #include "core/base/words.hpp"
 #include "runtime/net/connection.hpp"
 #include "runtime/transport/tcp/http_preamble.hpp"
-#include "server/admin/compat/refusal_texts.hpp"
 #include "server/admin/http_reader.hpp"
 #include "server/admin/json_value.hpp"
 #include "server/admin/request.hpp"
@@ -191,11 +190,7 @@ bool is_refused_with(const AdminReply& reply, ErrorCode code) {
   return refusal_field(reply, "code") == to_string(code);
 }
 
-bool is_about_token(const AdminReply& reply) {
-  if (reply.status != 401) return false;
-  if (const std::string needs = refusal_field(reply, "needs"); !needs.empty()) return needs == "token";
-  return compat::asks_for_token(refusal_field(reply, "error"), is_refused_with(reply, ErrorCode::denied));
-}
+bool is_about_token(const AdminReply& reply) { return reply.status == 401 && refusal_field(reply, "needs") == "token"; }
 
 std::string refusal_in(const AdminReply& reply) {
   const std::string why = refusal_field(reply, "error");

@@ -153,7 +153,7 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
   };
   const Route* route = std::ranges::find(routes, request.path(), &Route::path);
   if (route == std::end(routes)) route = nullptr;
-  // This shows no more than the status, and must work without a leader. Older releases answer with an invitation.
+  // This shows no more than the status, and must work without a leader.
   static constexpr Route start_question{.path = "/join", .role = UserRole::read, .slow_query = &Admin::standing};
   if (request.path() == start_question.path && request.number("start") != 0) route = &start_question;
   const UserRole elsewhere = request.path() == "*" ? UserRole::none : UserRole::read;

@@ -45,7 +45,7 @@ class AdminBackupSource final : public BackupSource {
   }
 
  private:
-  // Older nodes refuse the field.
+  // A node that is no host refuses the field.
   [[nodiscard]] JsonObject for_group() const {
     return options_.group == 0 ? JsonObject() : JsonObject().add("group", options_.group);
   }

@@ -66,9 +66,7 @@ std::string Standing::json() const {
 
 Result<Standing> Standing::parse(std::string_view json) {
   CommandBody body(json, {"invitation", "id", "directory", "stage", "agrees", "founding", "verdict", "founders"});
-  const bool is_of_older_release = !body.has("invitation");
-  KEEL_ASSIGN(auto invitation, Invitation::parse(is_of_older_release ? std::string(json) : body.text("invitation")));
-  if (is_of_older_release) return Standing{std::move(invitation)};
+  KEEL_ASSIGN(auto invitation, Invitation::parse(body.text("invitation")));
   const std::uint64_t stage = body.number("stage");
   const std::uint64_t verdict = body.number("verdict");
   Standing standing{.cluster = std::move(invitation),

@@ -47,7 +47,7 @@ TEST(MessageTexts, ReadingIsToldFromWriting) {
 TEST(MessageTexts, AreReadOnlyWhereNoTypeCanServe) {
   std::multiset<std::string> readers;
   for (const auto& [file, lines] : shipped_lines()) {
-    if (file.contains("/compat/") || file == "src/core/base/option_names.cpp") continue;
+    if (file == "src/core/base/option_names.cpp") continue;
     if (file.starts_with("apps/keelkv/scripts/")) continue;  // the messages of users' scripts
     for (const std::string& line : lines) {
       if (reads_a_message(line)) readers.insert(file);

@@ -103,18 +103,6 @@ TEST(Handshake, AnotherVersionIsRefusedAsThat) {
   EXPECT_EQ(decode_hello(other).error().code, ErrorCode::wrong_version);
 }
 
-TEST(Handshake, AHelloOfTheFirstReleaseIsRefusedWithTheWayOut) {
-  Bytes old(max_hello_bytes);
-  Writer writer(old.data());
-  writer(std::uint32_t{0x4c45454b}, std::uint8_t{1}, std::uint8_t{1}, std::uint16_t{0});
-  writer(ClusterId(7), std::string("shop"), NodeId(1), NodeId(2), Incarnation(0x1122334455667788), std::uint32_t{1},
-         std::uint32_t{1}, std::string());
-  old.resize(static_cast<std::size_t>(writer.at() - old.data()) + 8);
-  const Error why = decode_hello(with_byte(old, 6, static_cast<std::uint8_t>(old.size()))).error();
-  EXPECT_EQ(why.code, ErrorCode::wrong_version);
-  EXPECT_TRUE(why.message.contains("keelctl upgrade")) << why.message;
-}
-
 TEST(Handshake, HelloIsNoWelcome) {
   EXPECT_FALSE(decode_welcome(encode(sample_hellos().front().value)));
   EXPECT_FALSE(decode_hello(encode(sample_welcomes().front().value)));

@@ -17,7 +17,7 @@ class PlannerDisks : public testing::Test {
   // One host for each letter, which is its zone.
   void add_hosts(std::string_view zones, std::uint64_t disk = 1000) {
     for (const char zone : zones) {
-      sites_.push_back({.id = NodeId(sites_.size() + 1), .zone = std::string(1, zone), .sends_reports = true});
+      sites_.push_back({.id = NodeId(sites_.size() + 1), .zone = std::string(1, zone)});
       disks_.push_back(disk);
     }
   }
@@ -205,16 +205,13 @@ TEST_F(PlannerDisks, AHostThatHasJustGivenARangeAwayGetsNoneForASmallGap) {
   EXPECT_THAT(plan({{GroupId(1), NodeId(2)}}).moves, testing::IsEmpty());
 }
 
-TEST_F(PlannerDisks, OnlyCountsAreEvenedOutBesideAHostWithoutReports) {
+TEST_F(PlannerDisks, NothingIsEvenedOutUntilEachHostHasReported) {
   add_hosts("aaa");
   add_ranges(4, {1}, 50);
   add_ranges(4, {2}, 0);
   add_ranges(1, {3}, std::nullopt);
   set_disk(3, 0);
-  EXPECT_EQ(come_to_rest(), 0u) << "its first report is due";
-  site(3).sends_reports = false;
-  EXPECT_EQ(come_to_rest(), 2u);
-  EXPECT_EQ(site(3).replicas, 3u);
+  EXPECT_EQ(come_to_rest(), 0u);
 }
 
 TEST_F(PlannerDisks, NothingIsEvenedOutUntilTheRangesAreMeasured) {

@@ -213,23 +213,6 @@ TEST_P(RangeConsumers, AskForASnapshotThatTheLogContinues) {
   EXPECT_GT(needed, Index(2));
 }
 
-// A host of 0.5 takes every question with a sequence for the one about ancestors.
-TEST_P(RangeConsumers, GoOnIfTheHostsDoNotKnowTheQuestionsAboutMergesAndNames) {
-  begin();
-  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
-  write("a", "1");
-  write("x", "1");
-  const auto log_of = [&](GroupId group) { return std::make_unique<client::RemoteSource>(client_->connector, group); };
-  const auto call = [&](client::Request request, Duration timeout, Completion<client::Answer> done) {
-    request.sequence = std::min<std::uint64_t>(request.sequence, 1);
-    client_->router.call(std::move(request), timeout, std::move(done));
-  };
-  KeyConsumer consumer = client::KeyConsumerCore::follow(client_->consumers, {log_of, call, client_->connector, 1}, {},
-                                                         {.key_of = key_in, .name = "job", .wait = {}});
-  EXPECT_EQ(take_all(consumer), "");
-  EXPECT_EQ(got_, (Values{{"a", " 1"}, {"x", " 1"}}));
-}
-
 TEST_P(RangeConsumers, GoOnFromTheirPositionsWhileTheCatalogueHasNoMajority) {
   begin(5);
   ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
@@ -436,7 +419,6 @@ TEST_P(ConsumersOfManyRanges, WaitQuietlyIfSeveralAddressesLeadToOneHost) {
   }
 }
 
-// The consumer then reads each range by itself, as it does with hosts of 0.5.
 TEST_P(RangeConsumers, GetNothingFromARangeThatAuthorizeRefusesAndGoOnWithTheOthers) {
   found(3, [](HostOptions& options) {
     with_ranges()(options);
@@ -454,7 +436,7 @@ TEST_P(RangeConsumers, GetNothingFromARangeThatAuthorizeRefusesAndGoOnWithTheOth
   }
   KeyConsumer consumer = follow({"1", "9"});
   std::set<ErrorCode> errors;
-  for (const sim::SimTime end = now() + 2 * client::RangePoller::time_without_polls; now() < end; run_for(500ms)) {
+  for (const sim::SimTime end = now() + 1min; now() < end; run_for(500ms)) {
     if (const Result<bool> taken = take(consumer); !taken) errors.insert(taken.error().code);
   }
   EXPECT_EQ(errors, std::set{ErrorCode::denied});

@@ -189,18 +189,6 @@ TEST_P(KeyCopies, StayExactIfTheHostsRefuseTheClientAtAMerge) {
   EXPECT_EQ(copy_, after_cut_);
 }
 
-// A host of 0.5 lets the first part pass the merge, and a newer one answers the second part.
-TEST_P(KeyCopies, ThatLoadStateBecomeExactAgainAmongHostsOfTwoReleases) {
-  begin_with_two_ranges({.name = "copy"});
-  merge_and_cut("x");
-  catch_up_with_odd_answer({.loads_state = true},
-                           [this](client::Request request, Duration timeout, Completion<client::Answer> done) {
-                             request.sequence = 1;
-                             client_->router.call(std::move(request), timeout, std::move(done));
-                           });
-  EXPECT_EQ(copy_, after_cut_);
-}
-
 // The range from t on is merged with one that a merge has made, or the other way round.
 TEST_P(KeyCopies, StayExactThroughTwoMergesInARowWithARestartAfterEveryOtherBatch) {
   begin_with_two_ranges({.name = "copy"});

@@ -48,14 +48,6 @@ TEST_F(OldList, ALeaderRefusesAFollowerThatLacksTheFirstUser) {
   EXPECT_TRUE(forwards_without("second")) << "a follower that knows of users confirms its list itself";
 }
 
-TEST_F(OldList, ALeaderRefusesAFollowerOfAnEarlierReleaseThatLacksAnyUser) {
-  found(3, [](ReplicaOptions& options) {
-    add_tuning(options, [](ReplicaSettings& settings) { settings.node.newest_format = 2; });
-  });
-  EXPECT_FALSE(forwards_without("first"));
-  EXPECT_FALSE(forwards_without("second"));
-}
-
 TEST_F(OldList, ACommandOrQueryThatHasWaitedIsJudgedAgain) {
   found(3);
   Server& follower = with_role(RoleName::follower);

@@ -5,13 +5,9 @@
 namespace keel {
 namespace {
 
-TEST(AdminRefusals, TheTextCountsOnlyIfAnOlderReleaseDoesNotSayWhatItNeeds) {
+TEST(AdminRefusals, AreAboutTheTokenOnlyIfTheySaySo) {
   EXPECT_TRUE(is_about_token({401, R"({"error":"other words","code":"denied","needs":"token"})"}));
   EXPECT_FALSE(is_about_token({401, R"({"error":"the token is wrong","code":"denied","needs":"user"})"}));
-  EXPECT_TRUE(is_about_token({401, R"({"error":"the token is wrong: send","code":"denied"})"}));
-  EXPECT_TRUE(is_about_token({401, R"({"error":"a token is required: set","code":"denied"})"}));
-  EXPECT_FALSE(is_about_token({401, R"({"error":"wrong user or password","code":"denied"})"}));
-  EXPECT_TRUE(is_about_token({401, R"({"error":"other words"})"}));
   EXPECT_FALSE(is_about_token({403, R"({"error":"other words"})"}));
 }
 

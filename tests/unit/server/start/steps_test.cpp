@@ -107,16 +107,6 @@ TEST(StartSteps, ALostLogBesideOtherDataLeadsToNoFounding) {
   EXPECT_FALSE(plan_opening(facts));
 }
 
-TEST(StartSteps, TheInvitationOfAnOlderReleaseShowsAClusterAndRemovesNobody) {
-  const MemberAddresses members{{1, "a:1"}};
-  const Genesis genesis = make_genesis("shop", members_of(members));
-  const std::vector<PortAnswer> answers{
-      {{}, "a:2", Standing::parse(Invitation{genesis, genesis.configuration, NodeId(1)}.json())}};
-  const Findings found = weigh_answers(answers, {NodeId(2), genesis, members});
-  EXPECT_EQ(found.cluster, ClusterSeen::with_leader);
-  EXPECT_EQ(found.verdict, MemberVerdict::unknown);
-}
-
 TEST(StartSteps, AHostsRangesGoWithItsLogAndTheProgramsFilesStay) {
   const TemporaryDirectory folder;
   const std::filesystem::path& path = folder.path();
