@@ -42,7 +42,7 @@ include(KeelDependencies)
 # The layers, lowest first. A layer may include only the layers in USES, and those below; tests/unit/layers checks this.
 keel_layer(base FOLDERS core/base)
 keel_layer(raft FOLDERS core/raft USES base)
-keel_layer(wire FOLDERS core/wire USES raft LINKS fmt::fmt)
+keel_layer(wire FOLDERS core/wire USES raft)
 keel_layer(port FOLDERS runtime/port runtime/machine runtime/events USES wire LINKS Threads::Threads)
 keel_layer(node FOLDERS node WITHOUT node/asio USES port)
 keel_layer(storage FOLDERS stores/storage USES port LINKS Threads::Threads)

@@ -8,7 +8,7 @@ function(keel_app_library target set)
   add_library(${target} STATIC ${ARG_FROM})
   target_include_directories(${target} PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src")
   target_compile_definitions(${target} PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
-  target_link_libraries(${target} PUBLIC ${ARG_LINKS} PRIVATE Boost::headers)
+  target_link_libraries(${target} PUBLIC ${ARG_LINKS} fmt::fmt PRIVATE Boost::headers)
   keel_precompile(${target} ${set})
 endfunction()
 
@@ -50,7 +50,7 @@ if(keel_has_lua)
   target_link_libraries(app_keelkv PRIVATE "${KEEL_LUA_BITOP}" ${LUA_LIBRARIES} ${CMAKE_DL_LIBS})
 endif()
 
-# Boost.JSON only reads; everything writes JSON with keel/base/json.hpp.
+# Boost.JSON only reads; everything writes JSON with src/core/base/json.hpp.
 keel_app(keelctl tools LINKS keel_tools_part keelkv_protocol keelkv_settings Boost::json)
 keel_app_store(keelctl sqlite KEELCTL_WITH_SQLITE)  # to recover a node whose log is there
 keel_app_store(keelctl rocksdb KEELCTL_WITH_ROCKSDB)
@@ -115,7 +115,7 @@ file(GLOB sources CONFIGURE_DEPENDS "keelkv/resp/*.cpp")
 keel_app_library(keelkv_protocol server FROM ${sources} keelkv/data/numbers.cpp LINKS keel_client)
 
 file(GLOB sources CONFIGURE_DEPENDS "common/*.cpp")
-keel_app_library(app_common tools FROM ${sources} LINKS keel_base fmt::fmt CLI11::CLI11)
+keel_app_library(app_common tools FROM ${sources} LINKS keel_base CLI11::CLI11)
 
 # The training for a build with a profile, and the libraries that it runs. It is not installed.
 file(GLOB sources CONFIGURE_DEPENDS "keel-train/*.cpp")

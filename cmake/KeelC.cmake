@@ -10,7 +10,7 @@ target_sources(keel_c PUBLIC FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/i
                                    "${PROJECT_SOURCE_DIR}/include/keel/recipes.h")
 target_include_directories(keel_c PRIVATE "${PROJECT_SOURCE_DIR}/src")
 target_compile_definitions(keel_c PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
-target_link_libraries(keel_c PRIVATE keel_recipes_part)
+target_link_libraries(keel_c PRIVATE keel_recipes_part fmt::fmt)
 if(TARGET keel_sqlite)
   file(GLOB sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/src/c/sqlite/*.cpp")
   target_sources(keel_c PRIVATE ${sources})

@@ -30,6 +30,9 @@ function(keel_layer name)
   target_sources(${target} PUBLIC FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/include" FILES ${headers})
   target_compile_features(${target} PUBLIC cxx_std_23)
   target_link_libraries(${target} PUBLIC ${ARG_USES} ${ARG_LINKS})
+  if(NOT name MATCHES "^(base|raft)$")
+    target_link_libraries(${target} PRIVATE fmt::fmt)
+  endif()
   set_target_properties(${target} PROPERTIES EXPORT_NAME ${name} VERSION ${PROJECT_VERSION}
                                              SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
                                              INSTALL_RPATH "$ORIGIN")  # shared layers find each other under any prefix
@@ -106,7 +109,7 @@ function(keel_own_details)
     file(GLOB sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/src/sim/groups/random/*.cpp")
     add_library(keel_host_runs STATIC EXCLUDE_FROM_ALL ${sources})
     target_include_directories(keel_host_runs PRIVATE "${PROJECT_SOURCE_DIR}/src")
-    target_link_libraries(keel_host_runs PUBLIC keel_sim)
+    target_link_libraries(keel_host_runs PUBLIC keel_sim PRIVATE fmt::fmt)
     keel_precompile(keel_host_runs port)
   else()
     list(FILTER sources EXCLUDE REGEX "/src/sim/(operator|groups)/")

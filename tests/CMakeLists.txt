@@ -451,7 +451,7 @@ if(TARGET keel_replica)  # for ./dev upgrade-check and monitoring_hosts
     set_target_properties(upgrade_host PROPERTIES EXCLUDE_FROM_ALL ON)
   endif()
   target_include_directories(upgrade_host PRIVATE support)
-  target_link_libraries(upgrade_host PRIVATE keel_replica)
+  target_link_libraries(upgrade_host PRIVATE keel_replica fmt::fmt)
   keel_precompile(upgrade_host server)
 endif()
 

@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/replicas.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel/base/json.hpp"
 #include "keel/replica.hpp"
 
 namespace bench::c_interface {

@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/members.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel/base/json.hpp"
 #include "keel/replica.hpp"
 
 namespace {

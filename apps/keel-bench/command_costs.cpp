@@ -26,9 +26,9 @@
 #include "keel-bench/range_commands.hpp"
 #include "keel-bench/replicas.hpp"
 #include "keel-demo/child.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "keel/typed/cereal.hpp"
 #include "keel/typed/machine.hpp"
+#include "server/replica/admin_client.hpp"
 
 #if __has_include(<valgrind/callgrind.h>)
 #include <valgrind/callgrind.h>

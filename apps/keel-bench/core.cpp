@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "keel-bench/allocations.hpp"
 #include "keel-bench/bench.hpp"
 #include "keel-bench/machine.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel/base/json.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace {

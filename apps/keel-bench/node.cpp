@@ -5,12 +5,12 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/limits.hpp"
 #include "keel-bench/members.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel/base/json.hpp"
 
 namespace {
 

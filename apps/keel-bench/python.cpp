@@ -9,12 +9,12 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/replicas.hpp"
 #include "keel-bench/row.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel/base/json.hpp"
 
 namespace bench::python {
 namespace {

@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/json.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel/base/json.hpp"
 
 namespace bench {
 

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "keel-bench/bench.hpp"
 #include "keel-bench/machine.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel/base/json.hpp"
 #include "keel/sim/random_run.hpp"
 
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel::check {
 

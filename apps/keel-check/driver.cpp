@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/raft/invariants.hpp"
 
 namespace keel::check {

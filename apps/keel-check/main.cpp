@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/command_line.hpp"
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "scenario.hpp"
 
 namespace {

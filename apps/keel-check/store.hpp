@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel::check {
 

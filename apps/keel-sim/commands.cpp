@@ -9,9 +9,9 @@
 
 #include <fmt/format.h>
 
-#include "keel/sim/trace_merge.hpp"
 #include "output.hpp"
 #include "sim/groups/random/hosts_run.hpp"
+#include "sim/merge/trace_merge.hpp"
 #include "twice.hpp"
 
 namespace keel::sim {

@@ -8,8 +8,8 @@
 
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/shrink.hpp"
-#include "keel/sim/tla_trace.hpp"
 #include "keel/sim/trace_writer.hpp"
+#include "sim/tla/tla_trace.hpp"
 
 namespace keel::sim {
 

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"

@@ -12,9 +12,9 @@
 #include <boost/json/object.hpp>
 
 #include "core/base/token_file.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "keel/replica/report.hpp"
 #include "runtime/net/address.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keelctl {
 

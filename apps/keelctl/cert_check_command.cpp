@@ -6,8 +6,8 @@
 #include <fmt/ranges.h>
 
 #include "common/option_names.hpp"
+#include "core/base/json.hpp"
 #include "core/base/units.hpp"
-#include "keel/base/json.hpp"
 #include "keelctl/cert_directory.hpp"
 #include "keelctl/cert_values.hpp"
 #include "keelctl/commands.hpp"

@@ -4,8 +4,8 @@
 #include <fmt/format.h>
 
 #include "common/command_line.hpp"
+#include "core/base/json.hpp"
 #include "core/base/text.hpp"
-#include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/cert_directory.hpp"
 #include "keelctl/commands.hpp"
@@ -133,7 +133,7 @@ void add_cert_revoke_command(CLI::App& cert, Chosen& chosen) {
   CLI::App* const command = cert.add_subcommand("revoke", "Make a running cluster refuse certificates");
   command->add_option("FILE", flags->file, "This certificate, and all older ones of its node or user")
       ->option_text(" ");
-  command->add_option("--of-node,--node", flags->node, "Instead of FILE: all that this node has now")
+  command->add_option("--of-node", flags->node, "Instead of FILE: all that this node has now")
       ->check(keel::apps::whole_number(1))
       ->option_text("ID");
   command->add_option("--of-user", flags->user, "Instead of FILE: all that this user has now")->option_text("NAME");

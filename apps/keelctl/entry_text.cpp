@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/json.hpp"
 #include "core/raft/holds.hpp"
-#include "keel/base/json.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keelctl/output.hpp"

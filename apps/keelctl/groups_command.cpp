@@ -10,7 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "common/command_line.hpp"
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 #include "keelctl/cluster_commands.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/new_cluster_flags.hpp"

@@ -6,13 +6,13 @@
 
 #include "common/command_line.hpp"
 #include "keel/asio/run.hpp"
-#include "keel/storage/log_check.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/entry_text.hpp"
 #include "keelctl/output.hpp"
 #include "keelctl/stopped_groups.hpp"
 #include "keelctl/stopped_node.hpp"
 #include "stores/storage/catalogue_group.hpp"
+#include "stores/storage/wal/log_check.hpp"
 
 namespace keelctl {
 namespace {

@@ -9,10 +9,10 @@
 #include <fmt/ranges.h>
 
 #include "common/command_line.hpp"
+#include "core/base/json.hpp"
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "core/base/units.hpp"
-#include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"

@@ -5,10 +5,10 @@
 #include <fmt/format.h>
 
 #include "common/command_line.hpp"
+#include "core/base/json.hpp"
 #include "core/base/try.hpp"
 #include "hosts/offline/backup_directory.hpp"
 #include "keel/asio/run.hpp"
-#include "keel/base/json.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/snapshot_file.hpp"
 #include "keelctl/cluster_commands.hpp"

@@ -8,7 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "common/command_line.hpp"
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 #include "keel/node/state_check.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"

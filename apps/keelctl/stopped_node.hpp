@@ -9,8 +9,8 @@
 #include "keel/asio/executor.hpp"
 #include "keel/storage/data_directory.hpp"
 #include "keel/storage/posix_disk.hpp"
-#include "keel/storage/read_only_disk.hpp"
 #include "keel/storage/write_ahead_log.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 
 namespace keelctl {
 

@@ -12,10 +12,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/json.hpp"
 #include "core/base/text.hpp"
 #include "core/base/token_file.hpp"
 #include "keel/base/error.hpp"
-#include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"

@@ -1,8 +1,8 @@
 #include "keel/host.hpp"
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "hosts/multi_host.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/port/future.hpp"
 #include "server/replica/accept_variable.hpp"
 #include "server/replica/default_log.hpp"

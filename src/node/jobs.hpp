@@ -91,7 +91,7 @@ struct Jobs {
   Applier applier{
       pilot.log,
       pilot.machine,
-      {node.options().max_apply_bytes, node.options().before_command ? 1 : node.options().max_apply_entries},
+      {node.options().max_apply_bytes, node.options().internal.before_command ? 1 : node.options().max_apply_entries},
       {.base = node.raft().log().base().index, .node = found->last_known(), .machine = found->applied}};
   MachineDigester digester{pilot.machine, node.executor(), [this](const DigestAt& digest) {
                              if (!proof.take_digest(digest)) checker.digest_finished(digest);

@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/base/timeout.hpp"
-#include "keel/base/assert.hpp"
 #include "node/impl.hpp"
 
 namespace keel {

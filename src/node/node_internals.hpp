@@ -51,7 +51,7 @@ class NodeInternals {
   [[nodiscard]] static bool is_comparing(Node& node);
   // How often the node has started in its directory, including this time.
   [[nodiscard]] static std::uint32_t starts_of(Node& node);
-  // For NodeOptions::waits_for_server.
+  // For InternalOptions::waits_for_server.
   [[nodiscard]] static Newcomer& newcomer_of(Node& node);
   // The number of the node's history (Sender::founding); 0 until the cluster takes commands.
   [[nodiscard]] static std::uint64_t founding_of(Node& node);

@@ -1,8 +1,8 @@
-#include "keel/node/restore.hpp"
+#include "node/restore.hpp"
 
 #include <algorithm>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "node/identity/peers.hpp"
 

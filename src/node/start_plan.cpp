@@ -236,7 +236,8 @@ Result<Notes> admit_log(const NodeFacts& facts, const NodeOptions& options) {
 
   for (const NodeId peer : options.forget)
     notes->peers.erase(peer);
-  const bool may_overrule = options.start == Start::new_cluster && (log.last > Index(1) || !options.waits_for_server);
+  const bool may_overrule =
+      options.start == Start::new_cluster && (log.last > Index(1) || !options.internal.waits_for_server);
   if (may_overrule && notes->acknowledged == unknown_end) {  // the operator ends the wait
     notes->joining = false;
     notes->acknowledged = {};

@@ -1,5 +1,5 @@
 // Runs a node's turns. turn_kind.hpp decides how much each one does.
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "node/impl.hpp"
 #include "node/prefetch.hpp"
 #include "runtime/port/simulated_thread.hpp"

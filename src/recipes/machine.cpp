@@ -8,9 +8,9 @@
 #include <stdexcept>
 #include <utility>
 
+#include "core/base/assert.hpp"
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "recipes/state/state.hpp"

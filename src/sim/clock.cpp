@@ -1,6 +1,6 @@
 #include "keel/sim/clock.hpp"
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel::sim {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/write_ahead_log.hpp"
@@ -210,7 +210,7 @@ Result<std::unique_ptr<Node>> Host::start_node() {
   auto gate = world_.options_.make_gate ? world_.options_.make_gate(id_) : nullptr;
   gate_ = gate == nullptr ? nullptr : std::make_unique<MarkStrippingGate>(std::move(gate));
   const auto pilot = [&] { return Pilot{transport, *log_, machine, snapshots_.get(), this, gate_.get()}; };
-  if (joins_) options_.asks_to_join = true;
+  if (joins_) options_.internal.asks_to_join = true;
   make_stores();
   auto node = Node::start(options_, pilot(), executor_);
   const bool first = !node && node.error().code == ErrorCode::not_found && !bootstrapped_;

@@ -4,8 +4,8 @@
 #include <cmath>
 #include <utility>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/codec.hpp"
 
 namespace keel::sim {

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/sim/random_run.hpp"
 
 namespace keel::sim {

@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "sim/sim_files.hpp"
 
 namespace keel::sim {

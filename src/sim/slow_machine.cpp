@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/base/byte_text.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "runtime/port/function_source.hpp"
 

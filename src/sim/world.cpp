@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "sim/digest.hpp"
 #include "sim/host.hpp"
 #include "sim/machine/users_machine.hpp"

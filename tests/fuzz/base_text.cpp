@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/assert.hpp"
 #include "core/base/text.hpp"
 #include "core/base/token_file.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -3,8 +3,8 @@
 #include <string>
 #include <string_view>
 
+#include "core/base/assert.hpp"
 #include "core/base/units.hpp"
-#include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -3,9 +3,9 @@
 #include <string_view>
 
 #include "client/credentials.hpp"
+#include "core/base/assert.hpp"
 #include "core/base/words.hpp"
 #include "core/raft/access_list.hpp"
-#include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "runtime/tls/authority.hpp"
 #include "runtime/tls/file_text.hpp"

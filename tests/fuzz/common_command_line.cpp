@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "common/paths.hpp"
+#include "core/base/assert.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "sample_tool.hpp"
 

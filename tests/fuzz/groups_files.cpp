@@ -1,8 +1,8 @@
 // A shared log with arbitrary bytes at any place of its files: a survey reads it, and one damaged block costs nothing.
 #include "../unit/hosts/log/shared_disk.hpp"
+#include "core/base/assert.hpp"
 #include "damaged_media.hpp"
 #include "hosts/log/log_survey.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 
 namespace {

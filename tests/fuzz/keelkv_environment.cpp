@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "core/base/assert.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/transport/host_name.hpp"
 #include "keelkv/config/environment.hpp"
 #include "keelkv/config/settings.hpp"

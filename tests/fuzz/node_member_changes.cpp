@@ -2,7 +2,7 @@
 // and as a genesis, in each version of their format.
 #include <algorithm>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "node/members/change_forwarder.hpp"
 #include "replay/accepted.hpp"
 

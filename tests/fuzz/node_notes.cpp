@@ -1,5 +1,5 @@
 // Decodes a node's notes from arbitrary bytes, as a damaged log store might return them.
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "node/identity/peers.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

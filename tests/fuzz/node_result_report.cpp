@@ -1,5 +1,5 @@
 // Decodes a peer's report of results from arbitrary bytes, and compares it with a node's own.
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "node/releases/own_results.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "runtime/machine/cbor_call.hpp"
 #include "runtime/machine/schema.hpp"

@@ -1,7 +1,7 @@
 // Loads a SessionMachine's table from arbitrary bytes, as a snapshot of another program might contain them.
 #include <algorithm>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "runtime/machine/session_table.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

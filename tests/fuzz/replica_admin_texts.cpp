@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "server/admin/configuration_text.hpp"
 #include "server/admin/key_text.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "server/admin/http_request_reader.hpp"
 

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "server/group/store_record.hpp"
 #include "stores/storage/fields.hpp"

@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "sim/merge/trace_line.hpp"
 

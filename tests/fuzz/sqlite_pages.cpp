@@ -1,7 +1,7 @@
 // Loads a snapshot of SQLite's pages from arbitrary bytes.
 #include <set>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "stores/sqlite/page_snapshot.hpp"
 
 namespace {

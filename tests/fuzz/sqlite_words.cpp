@@ -1,7 +1,7 @@
 // Splits arbitrary bytes into the tokens of SQL.
 #include <cstdint>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "stores/sqlite/statement_watch.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

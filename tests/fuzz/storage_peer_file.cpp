@@ -2,7 +2,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/peer_files.hpp"

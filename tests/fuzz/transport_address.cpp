@@ -2,8 +2,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "core/base/assert.hpp"
 #include "core/base/text.hpp"
-#include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "runtime/net/address.hpp"
 

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "typed_shop.hpp"
 

@@ -51,7 +51,7 @@ if(examples AND NOT KEEL_SANITIZE)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     set(launcher "${CMAKE_CURRENT_LIST_DIR}/with-precompiled" "${PROJECT_BINARY_DIR}/examples/precompiled")
     add_test(NAME install_tree_headers
-             COMMAND ${launcher} --make "${CMAKE_CXX_COMPILER}" -std=gnu++23 -DFMT_SHARED -isystem "${prefix}/include")
+             COMMAND ${launcher} --make "${CMAKE_CXX_COMPILER}" -std=gnu++23 -isystem "${prefix}/include")
     set_tests_properties(install_tree_headers PROPERTIES FIXTURES_SETUP install_tree DEPENDS install_tree TIMEOUT 300)
     list(JOIN launcher "$<SEMICOLON>" launcher)
     list(APPEND quicker_examples "-DCMAKE_CXX_COMPILER_LAUNCHER=${launcher}")

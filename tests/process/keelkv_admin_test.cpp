@@ -4,8 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "keel/replica/admin_client.hpp"
 #include "keelkv_cluster.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keel::test {
 namespace {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "core/base/assert.hpp"
 #include "core/wire/bytes.hpp"
 #include "core/wire/checksum.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 #include "keel/wire/frame.hpp"

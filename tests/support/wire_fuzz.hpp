@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <span>
 
+#include "core/base/assert.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/headroom.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/codec.hpp"
 #include "keel/wire/frame.hpp"
 #include "keel/wire/handshake.hpp"

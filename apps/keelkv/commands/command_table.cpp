@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/resp_writer.hpp"
 

@@ -8,7 +8,7 @@
 #include <new>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 #ifdef __has_feature
 #define KEELKV_HAS_FEATURE(name) __has_feature(name)

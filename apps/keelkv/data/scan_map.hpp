@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keelkv/data/change_observer.hpp"
 #include "keelkv/data/state_hash.hpp"
 #include "keelkv/data/table_hash.hpp"

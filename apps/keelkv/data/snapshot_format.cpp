@@ -1,6 +1,6 @@
 #include "keelkv/data/snapshot_format.hpp"
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keelkv::snapshot_format {
 

@@ -13,7 +13,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keelkv/scripts/interpreter.hpp"
 #include "keelkv/scripts/lua_pow.hpp"
 #include "keelkv/scripts/lua_replies.hpp"

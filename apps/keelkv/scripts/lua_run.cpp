@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keelkv/scripts/lua_work.hpp"
 
 namespace keelkv::lua {

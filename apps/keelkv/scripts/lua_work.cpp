@@ -15,7 +15,7 @@
 
 #include <climits>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keelkv/scripts/lua_run.hpp"
 
 namespace keelkv::lua {

@@ -9,8 +9,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/text.hpp"
-#include "keel/base/json.hpp"
 #include "keelkv/commands/command.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/secret.hpp"
 #include "core/base/text.hpp"
-#include "keel/base/secret.hpp"
 #include "keelkv/commands/command_table.hpp"
 
 namespace keelkv {

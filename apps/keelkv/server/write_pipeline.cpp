@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keelkv/data/kv_store.hpp"
 #include "keelkv/data/release.hpp"
 #include "keelkv/resp/command_bytes.hpp"

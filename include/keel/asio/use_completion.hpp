@@ -40,9 +40,6 @@ Completion<T> completion_of(const boost::asio::io_context::executor_type& loop, 
 //
 // `call` uses objects that live on `executor` and is invoked immediately, so call this function there too. The handler
 // is always posted (see `completion_of`), even if `call` completes immediately.
-//
-// GCC 12 destroys an aggregate twice if it is a temporary in a co_await expression, such as `{.context = c}` written
-// between its parentheses. Store such options in a named variable first, and capture that.
 template <class T, class Call, class Token>
 auto use_completion(AsioExecutor& executor, Call&& call, Token&& token) {
   const auto loop = executor.context().get_executor();

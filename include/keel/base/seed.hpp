@@ -1,6 +1,5 @@
 #pragma once
 
-#include <concepts>
 #include <cstdint>
 
 namespace keel {
@@ -13,14 +12,6 @@ struct Seed {
 
   std::uint64_t drawn;
   bool operator==(const Seed&) const = default;
-
-  // For programs of 0.1, in which RaftOptions::seed was a plain number.
-  constexpr operator std::uint64_t() const { return drawn; }
-  constexpr bool operator==(std::integral auto number) const { return drawn == static_cast<std::uint64_t>(number); }
-  constexpr Seed& operator+=(std::uint64_t number) { return *this = drawn + number; }
-  constexpr Seed& operator^=(std::uint64_t number) { return *this = drawn ^ number; }
-  constexpr Seed& operator++() { return *this += 1; }
-  constexpr Seed operator++(int) { return drawn++; }
 };
 
 }  // namespace keel

@@ -1,7 +1,7 @@
 #pragma once
 
 #if __cplusplus <= 202002L
-#error "Keel needs C++23: GCC 12 or Clang 19, with -std=c++23"
+#error "Keel needs C++23: GCC 16 or Clang 22, with -std=c++23"
 #include <see_the_error_above>  // stops the compiler, which would report hundreds of errors more
 #endif
 

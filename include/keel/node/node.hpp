@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "keel/base/latency.hpp"
+#include "keel/node/internal_options.hpp"
 #include "keel/node/readiness.hpp"
 #include "keel/node/space_row.hpp"
 #include "keel/node/state_check.hpp"
@@ -169,9 +170,6 @@ struct NodeOptions {
   // The node reads through its own log and snapshots once in this time, in small pieces, to find damage while other
   // nodes still have what is lost. 0: never.
   Duration scrub_interval = std::chrono::hours(24);
-  // The newest format that this program reads. A node that finds a newer one in use fails, or does not start. Change it
-  // only in tests, to play another version of Keel.
-  std::uint16_t newest_format = keel::newest_format;
   std::uint64_t min_free_bytes = 4u << 20;  // the log store must have this many free bytes to accept a command
   // Repairs a log whose time is far ahead because a clock was wrong: while this node leads and the log's time is more
   // than ten seconds ahead of most voters' clocks, it is set back to theirs. Enable this only for the repair, because
@@ -182,9 +180,6 @@ struct NodeOptions {
   // server. With `join_or_found` it only listens for an earlier cluster before it campaigns, and with `new_cluster` it
   // campaigns at once. So a majority of empty logs can found a second cluster, unless they start as `existing`.
   std::optional<Start> start = {};
-  // With `start`: somebody asks the cluster to let this node join, so until then it is normal that the members refuse
-  // it.
-  bool asks_to_join = false;
   // While this node leads, the members compare their states this often, if the log has grown. Less often if that would
   // use more than a hundredth of the time. 0: only on request (`verify`).
   Duration check_interval = std::chrono::minutes(5);
@@ -192,18 +187,6 @@ struct NodeOptions {
   // the voters waits there, the leader records that in the log, and every member goes on after the command. See "Skip a
   // command that crashes" in docs/guide/troubleshooting.md.
   Index skip_entry = {};
-  // To find that index: if set, commands are applied one at a time, and this is called before each.
-  std::function<void(Index)> before_command = {};
-  // Says why the transport does not reach some members, or returns nothing. The text is added to `no_leader` errors.
-  // Must not call the node.
-  std::function<std::string()> why_unreachable = {};
-
-  // For a transport with certificates; a Replica sets both. A cluster that this node founds records
-  // AccessList::requires_tls.
-  bool requires_tls = false;
-  // If set, a member that this node removes loses the certificates that were issued up to the time that it returns.
-  // Must not call the node.
-  std::function<WallTime(NodeId)> revoke_until = {};
 
   // Named consumers keep at most this many bytes of entries from compaction, and none when the log store is half full,
   // or a host's disk is nearly full.
@@ -216,13 +199,6 @@ struct NodeOptions {
   // A new cluster whose first leader is this node gets at most this format level, so that older versions can still run
   // in it.
   std::uint16_t founding_format = keel::newest_format;
-  // For nodes whose stores share one budget of space, as in a keel::Host. A full log then causes no snapshot beyond
-  // those of `snapshot_policy`, and the node keeps no space for its next one, because the others would take it. It
-  // also saves without rests or turns, and compares a new release's state only once.
-  bool shares_space = false;
-  // The node keeps running although the voters refuse its data directory. A keel::Host sets this, because it rebuilds a
-  // lost replica by removing it and adding it again, and the replica may restart in between.
-  bool outlasts_refusals = false;
   // Lets this release change the results of stored entries up to this one (MachineTraits::records_results). For a
   // Replica, the environment variable KEEL_ACCEPT_RESULTS sets it.
   Index accept_results_up_to = {};
@@ -233,9 +209,8 @@ struct NodeOptions {
   // ten seconds to a replay. It never waits with a `snapshot_policy`, in the groups of a Host, or if LogStats::left is
   // unlimited, as for a log in memory. 0: 4, or 1 if `snapshot_log_bytes` is changed.
   std::uint32_t snapshot_log_ratio = 0;
-  bool hold_differing_release = false;  // as in ReplicaOptions
-  // Set by a Replica or Host. Without data, the node accepts no message until its server has asked the other servers.
-  bool waits_for_server = false;
+  bool hold_differing_release = false;    // as in ReplicaOptions
+  detail::InternalOptions internal = {};  // only Keel sets these
 };
 
 // A part of the log, for a consumer that follows it.

@@ -107,7 +107,7 @@ class Disk {
   virtual void stop() = 0;
 };
 
-// For disks of 0.1, which lack these two. Asking for the free space first makes the completion run in a later task.
+// A disk that holds only a log needs neither of these two. Asking for the free space first makes the completion run in a later task.
 inline void Disk::create_with(std::string /*name*/, std::vector<DiskBuffer> /*contents*/,
                               Completion<std::unique_ptr<File>> done) {
   free_bytes([done = std::move(done)](const Result<std::uint64_t>&) mutable {

@@ -110,8 +110,7 @@ class Replica {
   // and once the call has ended or this replica has loaded a snapshot. After an error, a machine on another thread may
   // still be using the object, and keeps it alive.
   //
-  // The context is not in CallOptions, because a Client could not use it, and because GCC 12 destroys options twice if
-  // they are written inside a co_await.
+  // The context is not in CallOptions, because a Client could not use it.
   template <class Object>
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, std::shared_ptr<Object> context,
                                                     CallOptions options = {}) {

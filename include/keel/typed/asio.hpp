@@ -1,8 +1,5 @@
 // Lets the calls of a TypedCaller take any of Asio's completion tokens:
 // `co_await bank.submit(deposit, {}, use_awaitable)`.
-//
-// GCC 12 destroys an aggregate twice if it is a temporary in a co_await expression. Store the command in a variable
-// first.
 #pragma once
 
 #include <utility>

@@ -1,6 +1,6 @@
 // Keel writes JSON itself, because this is faster than Boost.JSON, escapes `<` and replaces invalid UTF-8. Boost.JSON
 // only reads.
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 
 #include <algorithm>
 #include <array>

@@ -5,7 +5,7 @@
 #include <limits>
 #include <new>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel {
 

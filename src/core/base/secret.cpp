@@ -1,4 +1,4 @@
-#include "keel/base/secret.hpp"
+#include "core/base/secret.hpp"
 
 #include <algorithm>
 #include <cstddef>

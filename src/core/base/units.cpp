@@ -4,9 +4,9 @@
 #include <limits>
 #include <span>
 
+#include "core/base/assert.hpp"
 #include "core/base/text.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/assert.hpp"
 
 namespace keel::units {
 namespace {

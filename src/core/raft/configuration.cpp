@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/assert.hpp"
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
@@ -13,7 +14,6 @@
 #include "core/raft/holds.hpp"
 #include "core/raft/settings_bytes.hpp"
 #include "core/raft/tagged_fields.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/raft/options.hpp"
 
 namespace keel {

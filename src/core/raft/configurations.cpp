@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 
 namespace keel {
 

@@ -11,8 +11,8 @@
 // every follower to campaign would split the votes.
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/raft/sole_voter.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace keel {

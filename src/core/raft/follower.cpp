@@ -1,7 +1,7 @@
 // The follower's side of log replication (Raft, Figure 2, AppendEntries), and what every role does with a commit.
 #include <algorithm>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace keel {

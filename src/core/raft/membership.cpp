@@ -2,9 +2,9 @@
 // once. When that is committed, the leader of the moment appends the new half alone.
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/succession.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace keel {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/assert.hpp"
 #include "core/raft/max_term.hpp"
 #include "core/raft/overloaded.hpp"
 #include "core/raft/spaced_heartbeats.hpp"
-#include "keel/base/assert.hpp"
 
 namespace keel {
 

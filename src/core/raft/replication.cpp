@@ -10,7 +10,7 @@
 #include <limits>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace keel {

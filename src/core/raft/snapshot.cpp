@@ -1,6 +1,6 @@
 // Snapshots: the log drops what a snapshot covers, or starts again after a snapshot that was received. How snapshots
 // are taken, stored and sent is the node's business.
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace keel {

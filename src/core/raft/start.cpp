@@ -3,9 +3,9 @@
 #include <string>
 #include <utility>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/max_term.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace keel {

@@ -27,7 +27,7 @@
 #include <tuple>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel::succession {
 namespace {

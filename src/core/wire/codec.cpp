@@ -4,13 +4,13 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
 #include "core/wire/headroom.hpp"
 #include "core/wire/in_place.hpp"
 #include "core/wire/message_fields.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 
 // A message is a head, the head's checksum, and for some types a tail: entries as frames, or other bytes.

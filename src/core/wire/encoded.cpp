@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/wire/codec.hpp"
 
 namespace keel::wire {

@@ -16,8 +16,8 @@
 #include <tuple>
 #include <type_traits>
 
+#include "core/base/assert.hpp"
 #include "core/wire/bytes.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/base/error.hpp"
 #include "keel/base/ids.hpp"
 #include "keel/base/time.hpp"

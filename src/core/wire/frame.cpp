@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/arena.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/headroom.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 
 namespace keel::wire {

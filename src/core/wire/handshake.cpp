@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
-#include "keel/base/assert.hpp"
 
 // u32 magic   u8 type (1 hello, 2 welcome)   u8 version   u16 total size   fields   u64 XXH3-64 of all before it
 //

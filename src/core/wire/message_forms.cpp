@@ -1,4 +1,4 @@
-#include "keel/wire/message_forms.hpp"
+#include "core/wire/message_forms.hpp"
 
 #include <algorithm>
 #include <array>
@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/raft/text.hpp"
 #include "core/wire/message_fields.hpp"
-#include "keel/base/json.hpp"
 
 namespace keel {
 namespace {

@@ -5,10 +5,10 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
-#include "keel/node/restore.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/identity/peers.hpp"
+#include "node/restore.hpp"
 #include "stores/storage/log_base.hpp"
 
 namespace keel::multi {

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/only_entries.hpp"
 #include "core/wire/checksum.hpp"
-#include "keel/base/assert.hpp"
 #include "stores/storage/log_base.hpp"
 #include "stores/storage/snapshot/snapshot_errors.hpp"
 #include "stores/storage/snapshot/source_piece.hpp"

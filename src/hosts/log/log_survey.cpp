@@ -10,9 +10,9 @@
 #include "core/raft/bytes.hpp"
 #include "core/wire/bytes.hpp"
 #include "hosts/log/shared_format.hpp"
-#include "keel/storage/log_check.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/disk/bad_sectors.hpp"
+#include "stores/storage/wal/log_check.hpp"
 #include "stores/storage/wal/wal_votes_and_notes.hpp"
 
 namespace keel::shared {

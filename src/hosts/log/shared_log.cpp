@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "hosts/log/log_cleaner.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/raft/options.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/wal/damaged_entry.hpp"

@@ -1,9 +1,9 @@
 #pragma once
 
 #include "hosts/log/log_mark.hpp"
-#include "keel/storage/read_only_disk.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/disk/prefixed_disk.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 #include "stores/storage/wal/parity_disk.hpp"
 
 namespace keel::shared {

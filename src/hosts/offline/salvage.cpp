@@ -5,10 +5,10 @@
 #include "core/base/try.hpp"
 #include "hosts/log/group_stores.hpp"
 #include "hosts/offline/stopped_host.hpp"
-#include "keel/node/restore.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/identity/peers.hpp"
+#include "node/restore.hpp"
 #include "server/offline/new_directory.hpp"
 
 namespace keel {

@@ -4,11 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/text.hpp"
 #include "core/base/words.hpp"
 #include "hosts/backups/inventory.hpp"
 #include "hosts/ports/storage_view.hpp"
-#include "keel/base/json.hpp"
 #include "node/identity/newcomer.hpp"
 #include "node/node_internals.hpp"
 #include "server/admin/group_change.hpp"

@@ -1,8 +1,8 @@
 // What the admin port shows of a host's disk and database.
 #pragma once
 
+#include "core/base/json.hpp"
 #include "hosts/host_parts.hpp"
-#include "keel/base/json.hpp"
 #include "keel/replica/metrics.hpp"
 
 namespace keel::multi {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
 namespace keel::multi {

@@ -422,7 +422,7 @@ NodeOptions GroupLoop::node_options() {
   node.max_machine_stall = options_.max_machine_stall;
   node.min_free_bytes = ledger_.mark_of(SpaceUse::command);
   node.founding_format = format_.level();
-  node.shares_space = true;
+  node.internal.shares_space = true;
   node.release = hash_of_release(options_.release);
   node.hold_differing_release = options_.hold_differing_release && !has_accepted_release_;
   if (shared_.acceptance.is_given()) node.accept_results_up_to = Index(std::numeric_limits<std::uint64_t>::max());

@@ -7,9 +7,9 @@
 #include "client/groups/range_protocol.hpp"
 #include "client/groups/span_protocol.hpp"
 #include "client/node_source.hpp"
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "hosts/ports/span_service.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/port/call_options.hpp"
 #include "runtime/machine/stack.hpp"
 
@@ -182,8 +182,8 @@ Result<void> HostedGroup::start_node() {
   const bool is_new = stores_->is_new;
   NodeOptions options = shared_.listener.node_options();
   options.raft.group = id();
-  options.asks_to_join = !label_.is_founder();
-  options.outlasts_refusals = !label_.is_founder();
+  options.internal.asks_to_join = !label_.is_founder();
+  options.internal.outlasts_refusals = !label_.is_founder();
   options.start = !label_.is_founder() ? Start::existing : is_new ? Start::new_cluster : Start::join_or_found;
   options.snapshot_policy = [this](const SnapshotSituation& now) { return is_worth_a_snapshot(now); };
   // A check reads the whole state from the disk, so the groups take turns.

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "hosts/space/memory_budget.hpp"
-#include "keel/base/assert.hpp"
 
 namespace keel::multi {
 

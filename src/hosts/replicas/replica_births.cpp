@@ -4,8 +4,8 @@
 
 #include "hosts/replicas/replica_labels.hpp"
 #include "hosts/replicas/replica_reconciler.hpp"
-#include "keel/node/restore.hpp"
 #include "keel/raft/random.hpp"
+#include "node/restore.hpp"
 #include "runtime/machine/session_table.hpp"
 
 namespace keel::multi {

@@ -29,7 +29,9 @@ constexpr Duration shortest_listening = std::chrono::seconds(1);
 bool has_no_data(const Raft& raft) { return raft.log().last().index <= Index(1); }
 
 // Whether the node itself must find out that an earlier cluster exists, because no server asks for it.
-bool listens(const NodeOptions& options) { return options.start == Start::join_or_found && !options.waits_for_server; }
+bool listens(const NodeOptions& options) {
+  return options.start == Start::join_or_found && !options.internal.waits_for_server;
+}
 
 }  // namespace
 
@@ -94,7 +96,7 @@ void Eligibility::joined_log(const JoinedLog& event) {
 // A member of an earlier cluster that has no leader is silent for up to two election timeouts, and must connect first.
 void Eligibility::choose_start() {
   const bool has_lost_data = raft.lacks_entries() || raft.doubt();  // this node is a member that is being repaired
-  if (!has_no_data(raft) || has_lost_data || metadata.notes().joining || options.waits_for_server) return;
+  if (!has_no_data(raft) || has_lost_data || metadata.notes().joining || options.internal.waits_for_server) return;
   if (options.start == Start::existing) return wait_to_be_added();
   if (!listens(options)) return;
   raft.delay_campaign(node.now() + std::max(raft.options().election_timeout * 5 / 2, shortest_listening));
@@ -117,7 +119,7 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
   const NodeId from = message.from;
   const std::optional<Index> commit = commit_of_leader(message);
   const bool has_other = verdict == Peers::Verdict::refuses_us;
-  const bool expects_it = metadata.notes().joining && (!options.start || options.asks_to_join);
+  const bool expects_it = metadata.notes().joining && (!options.start || options.internal.asks_to_join);
   if (has_other && (expects_it || peers.is_recorded())) {
     // A leader that has committed less may not have heard of this directory yet.
     const bool was_replaced = !expects_it && !began_joining_ && commit >= raft.configurations().current_index();
@@ -149,8 +151,9 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
                      from.value())});
   }
   // Peers expect the directory that this id had before, until they hear that it was replaced.
-  const bool may_be_new = expects_it || options.outlasts_refusals || (began_joining_ && !metadata.notes().joining) ||
-                          peers.added() > Index() || (may_found && options.waits_for_server);
+  const bool may_be_new = expects_it || options.internal.outlasts_refusals ||
+                          (began_joining_ && !metadata.notes().joining) || peers.added() > Index() ||
+                          (may_found && options.internal.waits_for_server);
   if (!may_be_new && !raft.cluster().is_quorum([&](NodeId id) { return !refusing_.contains(id); }))
     fail_after_writing_notes(why);
   node.wake();

@@ -39,7 +39,7 @@ PeerMessage Messenger::address(NodeId to, Body&& body) {
 Sender Messenger::sender_to(NodeId to, const Body& body) {
   metadata.follow_directories();
   Sender sender = peers.sender_to(to);
-  sender.newest_format = options.newest_format;
+  sender.newest_format = options.internal.newest_format;
   sender.founding = metadata.notes().founding;
   if (const auto proposal = metadata.proposal(); proposal && may_carry_proposal(body))
     sender.founding = proposal->founding;

@@ -7,7 +7,7 @@ namespace keel {
 
 // A directory that another way of starting has made a founder may not know all the others.
 void Newcomer::start() {
-  if (!options.waits_for_server || has_data()) return;
+  if (!options.internal.waits_for_server || has_data()) return;
   if (metadata.notes().joining || std::ranges::count(founders(), Incarnation()) > 0) stay_apart();
 }
 

@@ -17,7 +17,7 @@ struct NewcomerNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Carries out NodeOptions::waits_for_server. A node without data stays apart: it accepts no message, so it promises
+// Carries out InternalOptions::waits_for_server. A node without data stays apart: it accepts no message, so it promises
 // nothing, and no peer remembers its directory. Its server decides when that ends: see server/start/start_steps.hpp.
 class Newcomer : private NewcomerNeeds {
  public:

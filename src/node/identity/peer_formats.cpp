@@ -13,7 +13,7 @@ void PeerFormats::heard(NodeId member, std::uint16_t newest) {
 }
 
 std::uint16_t PeerFormats::common() const {
-  std::uint16_t level = std::min(options.newest_format, newest_format);
+  std::uint16_t level = std::min(options.internal.newest_format, newest_format);
   for (const auto& [id, report] : formats_)
     level = std::min(level, report.newest);
   return level;
@@ -26,7 +26,7 @@ Result<void> PeerFormats::check(std::uint32_t level) const {
         ErrorCode::wrong_version,
         fmt::format("node {} reads formats up to {}, not {}: start a newer version there", id.value(), newest, level));
   };
-  if (level > options.newest_format) return too_old(options.raft.id, options.newest_format);
+  if (level > options.internal.newest_format) return too_old(options.raft.id, options.internal.newest_format);
   for (const NodeId id : raft.cluster().members()) {
     const auto heard = formats_.find(id);
     if (id == options.raft.id || level == 1) continue;

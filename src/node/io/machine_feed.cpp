@@ -80,7 +80,7 @@ void MachineFeed::announce(const std::vector<Entry>& entries) {
     for (const Entry& entry : entries) {
       if (!is_for_machine(entry.kind) || versions.skips(entry.index)) continue;
       const Configuration& rules = *raft.configurations().at(std::max(entry.index, state.reported()));
-      if (options.before_command) options.before_command(entry.index);
+      if (options.internal.before_command) options.internal.before_command(entry.index);
       commands.push_back({entry.index, entry.term, entry.kind, entry.payload.bytes(), wire::envelope_of(entry.payload),
                           nullptr, rules.used_version(), rules.format_level});
     }
@@ -133,7 +133,7 @@ bool MachineFeed::stops_for_sessions(const Entry& entry) {
 bool MachineFeed::skips(Index index) const { return versions.skips(index); }
 
 Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
-  if (options.before_command) options.before_command(entry.index);
+  if (options.internal.before_command) options.internal.before_command(entry.index);
   return submitter.context_of(entry, envelope);
 }
 

@@ -138,7 +138,7 @@ Readiness Health::readiness() {
   }
   if (metadata.notes().joining) return Readiness::joining;
   if (!raft.is_member()) return Readiness::not_member;
-  if (options.asks_to_join && awaits_promotion(raft)) return Readiness::joining;
+  if (options.internal.asks_to_join && awaits_promotion(raft)) return Readiness::joining;
   if (reloads && state.may_serve()) return Readiness::ready;
   if (snapshot_set.is_receiving() && state.fetch() == StateFetch::none) return Readiness::receiving_snapshot;
   if (!catch_up.is_caught_up()) return Readiness::catching_up;

@@ -174,7 +174,7 @@ std::vector<MemberChange> MemberChanges::new_learners(const MembershipChange& ch
 // The removal and the revocation are one entry, so that no crash separates them.
 ClusterChange MemberChanges::with_revocations(const MembershipChange& change, const Records& known) const {
   ClusterChange cluster = change.cluster;
-  const auto& revoke_until = node.options().revoke_until;
+  const auto& revoke_until = node.options().internal.revoke_until;
   if (!revoke_until && !raft.configurations().current()->access.requires_tls) return cluster;
   const Configuration current = with_records(*raft.configurations().current(), known);
   for (const MemberChange& one : change.changes) {

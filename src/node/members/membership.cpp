@@ -19,11 +19,11 @@ constexpr std::string_view check_quorum_advice =
 }  // namespace
 
 Result<void> check_own_format(const Configuration& configuration, const NodeOptions& options) {
-  if (configuration.format_level <= options.newest_format) return {};
+  if (configuration.format_level <= options.internal.newest_format) return {};
   return fail(ErrorCode::wrong_version,
               fmt::format("the cluster uses format {}, and this version of Keel reads formats up to "
                           "{}: start a newer version on this node",
-                          configuration.format_level, options.newest_format));
+                          configuration.format_level, options.internal.newest_format));
 }
 
 void Membership::start() {
@@ -103,7 +103,7 @@ Records Membership::records() {
   const Configuration& current = *raft.configurations().current();
   Records due;
   due.format_level = founding.level_to_record();
-  due.requires_tls = due.format_level != 0 && options.requires_tls;
+  due.requires_tls = due.format_level != 0 && options.internal.requires_tls;
   if (std::max(current.format_level, due.format_level) >= format_with_directories)
     due.directories = peers.unrecorded(options.raft.id);
   due.history = founding.history_to_record(std::max(current.format_level, due.format_level));

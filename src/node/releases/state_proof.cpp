@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel {
 namespace {

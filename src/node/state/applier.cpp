@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "runtime/machine/catching.hpp"
 

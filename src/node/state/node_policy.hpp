@@ -1,5 +1,5 @@
-// What NodeOptions::shares_space changes in the rules of a host's nodes. To audit one Replica, read each field as true.
-// A host also sets NodeOptions::outlasts_refusals, and gives its nodes the shared parts in shared_node.hpp.
+// What InternalOptions::shares_space changes in the rules of a host's nodes. To audit one Replica, read each field as true.
+// A host also sets InternalOptions::outlasts_refusals, and gives its nodes the shared parts in shared_node.hpp.
 #pragma once
 
 #include "keel/node/node.hpp"
@@ -31,7 +31,7 @@ struct NodePolicy {
 };
 
 [[nodiscard]] inline NodePolicy policy_of(const NodeOptions& options) {
-  const bool is_alone = !options.shares_space;
+  const bool is_alone = !options.internal.shares_space;
   return {.owns_disk = is_alone,
           .has_users_snapshot_policy = is_alone,
           .paces_saves = is_alone,

@@ -55,7 +55,7 @@ std::string Runtime::why_no_leader() const {
     if (!cause.empty()) causes.append(causes.empty() ? "" : "; ").append(cause);
   };
   add(refusal_.second);
-  if (options_.why_unreachable) add(options_.why_unreachable());
+  if (options_.internal.why_unreachable) add(options_.internal.why_unreachable());
   if (raft_.lacks_entries()) {
     add(raft_.log().last().index <= Index(1)
             ? "this node has no data, and waits for a leader to send it"

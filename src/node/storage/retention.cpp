@@ -4,7 +4,7 @@
 #include <array>
 #include <iterator>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
 

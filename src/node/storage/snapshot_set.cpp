@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/assert.hpp"
 #include "core/wire/checksum.hpp"
-#include "keel/base/assert.hpp"
 
 namespace keel::recipes {
 

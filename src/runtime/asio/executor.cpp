@@ -12,7 +12,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "runtime/asio/timer_heap.hpp"
 
 namespace keel {

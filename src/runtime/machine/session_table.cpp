@@ -7,10 +7,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/byte_text.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/checksum.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/raft/random.hpp"
 #include "runtime/machine/stack.hpp"
 

@@ -4,8 +4,8 @@
 #include <ranges>
 #include <utility>
 
+#include "core/base/assert.hpp"
 #include "core/base/byte_text.hpp"
-#include "keel/base/assert.hpp"
 
 namespace keel {
 

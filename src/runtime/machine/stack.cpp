@@ -1,6 +1,6 @@
 #include "runtime/machine/stack.hpp"
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/timer_table.hpp"
 

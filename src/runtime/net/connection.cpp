@@ -10,7 +10,7 @@
 #include <array>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel::net {
 

@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel {
 

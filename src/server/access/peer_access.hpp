@@ -23,7 +23,7 @@ class PeerAccess final : public PeerGuard {
   // Has the hub check its connections every second, and when something changes, until `stop`.
   void watch(TcpHub& hub);
   void stop();
-  // For NodeOptions::revoke_until. The authority's clock may be ahead of this one, so the member's own certificate
+  // For InternalOptions::revoke_until. The authority's clock may be ahead of this one, so the member's own certificate
   // counts too.
   [[nodiscard]] WallTime revoke_until(NodeId member) const;
 

@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/secret.hpp"
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
-#include "keel/base/secret.hpp"
 
 namespace keel {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "keel/base/ids.hpp"
 #include "keel/port/completion.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "runtime/net/network.hpp"
 #include "runtime/port/scoped_timer.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keel {
 

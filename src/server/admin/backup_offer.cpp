@@ -1,7 +1,7 @@
 #include "server/admin/backup_offer.hpp"
 
+#include "core/base/json.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/json.hpp"
 #include "server/admin/hex.hpp"
 #include "server/admin/json_value.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"

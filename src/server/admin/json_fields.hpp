@@ -11,9 +11,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/try.hpp"
 #include "keel/base/error.hpp"
-#include "keel/base/json.hpp"
 #include "server/admin/json_value.hpp"
 
 namespace keel {

@@ -5,7 +5,7 @@
 
 #include <boost/config.hpp>  // it includes files by macros that contain the word `boost`
 
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 
 namespace keel::bundled {
 using namespace ::boost;

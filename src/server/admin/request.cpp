@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/json.hpp"
 #include "runtime/net/address.hpp"
 
 namespace keel {

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
-#include "keel/storage/read_only_disk.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {

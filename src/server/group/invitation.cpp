@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/holds.hpp"
-#include "keel/base/json.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/tls/directory.hpp"
 #include "runtime/tls/tls_stream.hpp"

@@ -5,11 +5,11 @@
 #include <vector>
 
 #include "keel/raft/configuration.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "keel/replica/options.hpp"
 #include "runtime/tls/context.hpp"
 #include "server/admin/admin_call.hpp"
 #include "server/group/platform.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keel {
 

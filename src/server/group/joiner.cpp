@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/raft/holds.hpp"
-#include "keel/base/json.hpp"
 #include "server/admin/admin_call.hpp"
 #include "server/admin/configuration_text.hpp"
 #include "server/admin/hex.hpp"

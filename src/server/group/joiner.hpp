@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "keel/node/node.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "runtime/port/scoped_timer.hpp"
 #include "server/admin/admin_call.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keel {
 

@@ -11,8 +11,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/assert.hpp"
 #include "runtime/machine/machine_admission.hpp"
 #include "runtime/machine/machine_workers.hpp"
 #include "runtime/machine/stack_survey.hpp"

@@ -2,10 +2,10 @@
 
 #include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
-#include "keel/node/restore.hpp"
 #include "keel/raft/random.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/identity/history_rank.hpp"
+#include "node/restore.hpp"
 #include "server/group/backup_call.hpp"
 #include "server/group/fencing.hpp"
 #include "server/group/genesis.hpp"

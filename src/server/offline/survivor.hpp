@@ -8,8 +8,8 @@
 
 #include "keel/replica/survivor_info.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
-#include "keel/storage/read_only_disk.hpp"
 #include "server/offline/new_directory.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 #include "stores/storage/wal/wal_salvage.hpp"
 
 namespace keel {

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 #include "core/raft/holds.hpp"
-#include "keel/base/json.hpp"
 #include "server/admin/command_body.hpp"
 
 namespace keel {

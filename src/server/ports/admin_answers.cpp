@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 
 namespace keel {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/text.hpp"
-#include "keel/base/json.hpp"
 #include "server/ports/port_access.hpp"
 
 namespace keel {

@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 
 #include "core/base/byte_text.hpp"
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 #include "node/node_internals.hpp"
 #include "runtime/net/same_address.hpp"
 #include "server/admin/backup_offer.hpp"

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/holds.hpp"
-#include "keel/base/json.hpp"
 #include "server/admin/configuration_text.hpp"
 #include "server/admin/group_copies.hpp"
 #include "server/group/invitation.hpp"

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 #include "runtime/events/event_text.hpp"
 
 namespace keel {

@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 
 #include "core/base/byte_text.hpp"
+#include "core/base/json.hpp"
 #include "core/base/text.hpp"
 #include "core/wire/checksum.hpp"
-#include "keel/base/json.hpp"
 #include "node/node_internals.hpp"
 
 namespace keel {

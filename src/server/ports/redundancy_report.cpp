@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 #include "keel/raft/cluster.hpp"
 
 namespace keel {

@@ -11,7 +11,6 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/holds.hpp"
-#include "keel/storage/read_only_disk.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/identity/peers.hpp"
 #include "server/group/first_start.hpp"
@@ -19,6 +18,7 @@
 #include "server/start/start_ports.hpp"
 #include "server/start/start_steps.hpp"
 #include "stores/storage/catalogue_group.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 

@@ -102,8 +102,8 @@ ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
   NodeOptions node{.raft = {.id = NodeId(options.id), .group = parts_.group, .seed = platform_.random_number()}};
   node.contacts = members_of(options.members);
   node.start = options.start;
-  node.waits_for_server = intent_of(options).seeks;
-  node.asks_to_join = node.waits_for_server || !options.join_through.empty();
+  node.internal.waits_for_server = intent_of(options).seeks;
+  node.internal.asks_to_join = node.internal.waits_for_server || !options.join_through.empty();
   node.raft.election_timeout = options.election_timeout;
   node.raft.heartbeat_interval = options.heartbeat_interval;
   node.check_interval = options.check_interval;
@@ -111,19 +111,19 @@ ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
   node.hold_differing_release = options.hold_differing_release;
   node.max_machine_stall = options.max_machine_stall;
   node.skip_entry = options.skip_entry;
-  node.why_unreachable = [this] {
+  node.internal.why_unreachable = [this] {
     if (seeker_ && !seeker_->reason().empty()) return seeker_->reason();
     return peers_.hub == nullptr ? std::string() : peers_.hub->why_unreachable();
   };
-  node.requires_tls = guard_->requires_tls();
+  node.internal.requires_tls = guard_->requires_tls();
   // A leader without TLS revokes too, because the other members may have certificates already. But level 2 has space
   // for only so many revocations, and a cluster that never uses TLS must not reach that limit.
-  node.revoke_until = [this](NodeId) {
+  node.internal.revoke_until = [this](NodeId) {
     const bool revokes =
         guard_->access().requires_tls || guard_->trust().configuration.format_level >= format_with_histories;
     return revokes ? executor_.wall_now() : WallTime();
   };
-  if (peer_access_) node.revoke_until = [this](NodeId member) { return peer_access_->revoke_until(member); };
+  if (peer_access_) node.internal.revoke_until = [this](NodeId member) { return peer_access_->revoke_until(member); };
   TcpOptions tcp;
   tcp.self.cluster_name = options.cluster;
   tcp.self.node = NodeId(options.id);

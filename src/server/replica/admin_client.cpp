@@ -5,8 +5,8 @@
 
 #include "client/credentials.hpp"
 #include "core/base/byte_text.hpp"
+#include "core/base/json.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/json.hpp"
 #include "server/admin/admin_call.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/group/invitation.hpp"

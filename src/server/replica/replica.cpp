@@ -9,11 +9,11 @@
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/assert.hpp"
 #include "runtime/machine/default_release.hpp"
 #include "server/process/server_core.hpp"
 #include "server/replica/accept_variable.hpp"
@@ -31,7 +31,7 @@ void announce_entry(Index index) {
 }
 
 // Lets an operator find and skip a command that crashes every replica, whatever the program. Sets `skip_entry` or
-// NodeOptions::before_command from the environment variable KEEL_SKIP_ENTRY, unless that is absent or empty. Error:
+// InternalOptions::before_command from the environment variable KEEL_SKIP_ENTRY, unless that is absent or empty. Error:
 // `invalid`.
 Result<void> read_skip_variable(ReplicaOptions& options) {
   const char* const set = std::getenv("KEEL_SKIP_ENTRY");
@@ -39,7 +39,7 @@ Result<void> read_skip_variable(ReplicaOptions& options) {
   if (text.empty()) return {};
   if (typed::same_name(text, "find")) {
     options.tune = [own = std::move(options.tune)](ReplicaSettings& settings) {
-      settings.node.before_command = announce_entry;
+      settings.node.internal.before_command = announce_entry;
       if (own) own(settings);
     };
     return {};

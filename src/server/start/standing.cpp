@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/json.hpp"
 #include "core/base/try.hpp"
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/json.hpp"
 #include "node/identity/newcomer.hpp"
 #include "node/node_internals.hpp"
 #include "server/admin/command_body.hpp"

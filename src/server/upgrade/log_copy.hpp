@@ -7,11 +7,11 @@
 
 #include "keel/replica/upgrade.hpp"
 #include "keel/storage/data_directory.hpp"
-#include "keel/storage/read_only_disk.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 #include "node/identity/peers.hpp"
 #include "server/group/platform.hpp"
 #include "server/upgrade/staged_log.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 
 namespace keel {
 

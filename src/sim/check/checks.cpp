@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 #include "keel/port/session_machine.hpp"
 #include "sim/check/node_text.hpp"
 #include "sim/digest.hpp"

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 #include "keel/port/machine_schema.hpp"
 #include "keel/port/session_machine.hpp"
 #include "runtime/machine/catching.hpp"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "core/base/json.hpp"
 #include "core/base/text.hpp"
-#include "keel/base/json.hpp"
 
 namespace keel::sim {
 namespace {

@@ -9,10 +9,10 @@
 #include <string_view>
 #include <vector>
 
-#include "keel/base/json.hpp"
-#include "keel/replica/admin_client.hpp"
+#include "core/base/json.hpp"
 #include "keel/replica/report.hpp"
 #include "server/group/genesis.hpp"
+#include "server/replica/admin_client.hpp"
 #include "sim/operator/fault_injector.hpp"
 #include "sim/operator/site.hpp"
 #include "sim/operator/users.hpp"

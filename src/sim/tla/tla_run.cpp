@@ -1,5 +1,5 @@
-#include "keel/sim/tla_trace.hpp"
 #include "sim/runs.hpp"
+#include "sim/tla/tla_trace.hpp"
 
 namespace keel::sim {
 namespace {

@@ -1,5 +1,5 @@
-#include "keel/sim/tla_trace.hpp"
 #include "sim/tla/tla_node.hpp"
+#include "sim/tla/tla_trace.hpp"
 #include "sim/tla/tla_writer.hpp"
 
 namespace keel::sim {

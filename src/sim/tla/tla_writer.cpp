@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 
 namespace keel::sim {
 namespace {

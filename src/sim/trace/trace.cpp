@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/json.hpp"
-#include "keel/wire/message_forms.hpp"
+#include "core/base/json.hpp"
+#include "core/wire/message_forms.hpp"
 #include "sim/digest.hpp"
 
 namespace keel::sim {

@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/byte_text.hpp"
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/raft/configuration.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/fields.hpp"

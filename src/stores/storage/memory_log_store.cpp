@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/log_base.hpp"

@@ -27,7 +27,7 @@ inline void start_empty(TestCluster& cluster, std::uint64_t id) {
   }
   cluster.join(id, [seed](NodeOptions& options) {
     options.raft.seed = seed;
-    options.asks_to_join = true;
+    options.internal.asks_to_join = true;
   });
 }
 

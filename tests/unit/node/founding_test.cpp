@@ -75,7 +75,7 @@ TEST_F(FounderWithoutItsDisk, NeverFoundsAsExisting) {
 TEST_F(FounderWithoutItsDisk, CanJoinWithTheSameDirectoryAfterItWasRefused) {
   start_as(Start::join_or_found);
   cluster.executor.advance(3s);
-  cluster.servers.at(1).options.asks_to_join = true;
+  cluster.servers.at(1).options.internal.asks_to_join = true;
   start_as(Start::existing);
   cluster.change(2, {join_of(cluster, 1)});
   cluster.executor.advance(2s);
@@ -115,7 +115,7 @@ TEST_F(FounderWithoutItsDisk, IsNotStoppedByOneMachineOfAClusterThatIsGone) {
 // The new node knows only the founder, and first meets it without its disk.
 TEST_F(FounderWithoutItsDisk, DoesNotKeepAJoinerFromFollowingTheRealOne) {
   cluster.network.lose = [](const PeerMessage& m) { return m.from.value() % 3 != 1 || m.to.value() % 3 != 1; };
-  cluster.servers.at(1).options.asks_to_join = true;
+  cluster.servers.at(1).options.internal.asks_to_join = true;
   start_as(Start::existing);
   start_empty(cluster, 4);
   cluster.executor.advance(200ms);

@@ -21,11 +21,11 @@ TEST(Directories, NewClusterRecordsThemWithoutChangingTheMembersIndex) {
 TEST(Directories, ClusterFoundedWithAnOlderVersionStaysAtItsLevel) {
   TestCluster cluster(3, [](NodeOptions& options) {
     options.start = Start::join_or_found;
-    if (options.raft.id == NodeId(3)) options.newest_format = 1;
+    if (options.raft.id == NodeId(3)) options.internal.newest_format = 1;
   });
   cluster.elect(1);
   cluster.crash(3);
-  cluster.servers.at(3).options.newest_format = newest_format;
+  cluster.servers.at(3).options.internal.newest_format = newest_format;
   cluster.start(3);
   cluster.executor.advance(2s);
   const auto changed = cluster.change(1, {{.id = NodeId(3), .priority = 7}});

@@ -109,7 +109,7 @@ class Programs : public testing::Test {
                       .observer = server.observer.get()};
     NodeOptions options{.raft = {.id = NodeId(id), .seed = 5}};
     options.start = joins ? Start::existing : Start::new_cluster;
-    options.asks_to_join = joins;
+    options.internal.asks_to_join = joins;
     if (program.adjust) program.adjust(options);
     const auto first_start = joins ? Node::join : Node::bootstrap;
     auto node = is_first ? first_start(genesis_, options, pilot, executor_) : Node::start(options, pilot, executor_);
@@ -210,6 +210,6 @@ class Programs : public testing::Test {
 };
 
 // Plays 0.2, whose clusters have format level 1.
-inline void read_only_level_one(NodeOptions& options) { options.newest_format = 1; }
+inline void read_only_level_one(NodeOptions& options) { options.internal.newest_format = 1; }
 
 }  // namespace keel::test

@@ -6,7 +6,7 @@ namespace {
 
 void run_version(TestCluster& cluster, std::uint64_t id, std::uint16_t newest) {
   cluster.crash(id);
-  cluster.servers.at(id).options.newest_format = newest;
+  cluster.servers.at(id).options.internal.newest_format = newest;
   cluster.start(id);
   cluster.run();
 }
@@ -40,7 +40,7 @@ TEST(Upgrade, RaisesTheFormatOnceAllCanReadIt) {
   EXPECT_EQ(raise(cluster, 2, newest_format)->code(), ErrorCode::invalid) << "it can only rise";
 
   cluster.crash(3);
-  cluster.servers.at(3).options.newest_format = newest_format;
+  cluster.servers.at(3).options.internal.newest_format = newest_format;
   const auto old = cluster.try_start(3);
   ASSERT_FALSE(old);
   EXPECT_EQ(
@@ -49,11 +49,11 @@ TEST(Upgrade, RaisesTheFormatOnceAllCanReadIt) {
 }
 
 TEST(Upgrade, AnOldNodeThatWasAwayFailsAsSoonAsItHears) {
-  TestCluster cluster(3, [](NodeOptions& options) { options.newest_format = newest_format + 1; });
+  TestCluster cluster(3, [](NodeOptions& options) { options.internal.newest_format = newest_format + 1; });
   cluster.elect(1);
   cluster.crash(3);
   ASSERT_TRUE(raise(cluster, 1, newest_format + 1)->ok());
-  cluster.servers.at(3).options.newest_format = newest_format;
+  cluster.servers.at(3).options.internal.newest_format = newest_format;
   cluster.start(3);
   cluster.run();
   cluster.executor.advance(1s);

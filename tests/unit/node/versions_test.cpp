@@ -212,7 +212,9 @@ class Skipping : public Programs {
 TEST_F(Skipping, TheEntryIsFoundAndThenSkippedByAllForGood) {
   const Index index = poison();
   Index last_tried;
-  start(2, {.adjust = [&](NodeOptions& options) { options.before_command = [&](Index at) { last_tried = at; }; }});
+  start(2, {.adjust = [&](NodeOptions& options) {
+          options.internal.before_command = [&](Index at) { last_tried = at; };
+        }});
   wait(3s);
   EXPECT_EQ(last_tried, index);
   start_all(skipping(index));

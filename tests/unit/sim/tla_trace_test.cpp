@@ -1,5 +1,5 @@
 // mission: 4y.4
-#include "keel/sim/tla_trace.hpp"
+#include "sim/tla/tla_trace.hpp"
 
 #include <algorithm>
 #include <cstdlib>

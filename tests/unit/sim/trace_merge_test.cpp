@@ -1,4 +1,4 @@
-#include "keel/sim/trace_merge.hpp"
+#include "sim/merge/trace_merge.hpp"
 
 #include <array>
 #include <fstream>

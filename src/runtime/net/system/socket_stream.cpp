@@ -12,7 +12,7 @@
 #include <system_error>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel::net {
 

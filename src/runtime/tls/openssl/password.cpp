@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/secret.hpp"
 #include "core/base/words.hpp"
-#include "keel/base/secret.hpp"
 #include "runtime/tls/openssl/x509.hpp"
 
 namespace keel::tls {

@@ -4,9 +4,9 @@
 #include <cstring>
 #include <utility>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/in_place.hpp"
-#include "keel/base/assert.hpp"
 
 namespace keel {
 

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "stores/storage/log_base.hpp"
 #include "stores/storage/wal/wal_errors.hpp"

@@ -12,7 +12,7 @@
 #include <functional>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel {
 namespace {

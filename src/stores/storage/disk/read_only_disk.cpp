@@ -1,8 +1,8 @@
-#include "keel/storage/read_only_disk.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 
 #include <algorithm>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "stores/storage/snapshot/snapshot_errors.hpp"
 #include "stores/storage/snapshot/snapshot_files.hpp"
 

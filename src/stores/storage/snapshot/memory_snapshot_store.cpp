@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/wire/checksum.hpp"
-#include "keel/base/assert.hpp"
 #include "stores/storage/snapshot/snapshot_errors.hpp"
 #include "stores/storage/snapshot/source_piece.hpp"
 

@@ -1,4 +1,4 @@
-#include "keel/storage/log_check.hpp"
+#include "stores/storage/wal/log_check.hpp"
 
 #include <algorithm>
 

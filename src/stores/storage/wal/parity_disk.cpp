@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/disk/posix_io.hpp"
 

@@ -9,7 +9,7 @@
 #include <limits>
 #include <utility>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "stores/storage/fields.hpp"
 
 namespace keel {

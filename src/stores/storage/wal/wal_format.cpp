@@ -7,8 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/other_formats.hpp"

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/damaged_entry.hpp"

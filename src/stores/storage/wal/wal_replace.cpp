@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/wal_log.hpp"
 

@@ -7,9 +7,9 @@
 
 #include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
-#include "keel/storage/read_only_disk.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/disk/bad_sectors.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
 

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/assert.hpp"
 #include "core/base/try.hpp"
-#include "keel/base/assert.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/log_base.hpp"
 #include "stores/storage/peer_files.hpp"

@@ -1,4 +1,4 @@
-#include "keel/base/json.hpp"
+#include "core/base/json.hpp"
 
 #include <cmath>
 #include <cstdint>

@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 
 namespace keel::test {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "keel/base/secret.hpp"
+#include "core/base/secret.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {

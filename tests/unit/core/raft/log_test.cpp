@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/raft/random.hpp"
 
 namespace keel::test {

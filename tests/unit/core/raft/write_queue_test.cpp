@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/raft/log.hpp"
 #include "keel/raft/random.hpp"
 #include "model_disk.hpp"

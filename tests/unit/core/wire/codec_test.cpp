@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 #include "samples.hpp"
 

@@ -6,8 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/assert.hpp"
 #include "core/wire/checksum.hpp"
-#include "keel/base/assert.hpp"
 #include "samples.hpp"
 
 // mission: R7 (what the log keeps), 1a (golden bytes are in golden_test.cpp). hazard: H51 (damage is distinguished from

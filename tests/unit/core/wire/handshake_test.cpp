@@ -6,9 +6,9 @@
 
 #include <gtest/gtest.h>
 
+#include "core/base/assert.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
-#include "keel/base/assert.hpp"
 #include "samples.hpp"
 
 // scenario

@@ -5,8 +5,8 @@
 #include <gtest/gtest.h>
 
 #include "allocations.hpp"
+#include "core/base/assert.hpp"
 #include "core/wire/checksum.hpp"
-#include "keel/base/assert.hpp"
 #include "keel/wire/codec.hpp"
 #include "keel/wire/frame.hpp"
 #include "samples.hpp"

@@ -1,4 +1,4 @@
-#include "keel/wire/message_forms.hpp"
+#include "core/wire/message_forms.hpp"
 
 #include <functional>
 #include <set>

@@ -5,9 +5,9 @@
 
 #include "golden_data.hpp"
 #include "keel/host.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "key_counters.hpp"
 #include "reserved_port.hpp"
+#include "server/replica/admin_client.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {

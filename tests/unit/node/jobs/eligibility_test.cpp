@@ -81,8 +81,8 @@ TEST_F(EligibilityTest, ANodeThatHasJustJoinedIsNotReplacedByALeaderThatLags) {
 
 // The replica has caught up and restarted, and the voters still expect the one that it replaces.
 TEST_F(EligibilityTest, AReplicaThatItsHostRebuildsOutlastsTheRefusalOfAllVoters) {
-  options.outlasts_refusals = true;
-  options.asks_to_join = true;
+  options.internal.outlasts_refusals = true;
+  options.internal.asks_to_join = true;
   begin();
   ASSERT_FALSE(is_joining());
   refuse(2);
@@ -227,7 +227,7 @@ TEST_F(EligibilityTest, AStartAsNewDoesNotListenFirst) {
 
 TEST_F(EligibilityTest, ANodeThatBeginsToWaitAndAsksToJoinIsNotTakenForReplaced) {
   options.start = Start::join_or_found;
-  options.asks_to_join = true;
+  options.internal.asks_to_join = true;
   begin({});
   refuse_as_leader(2);
   refuse_as_leader(2);

@@ -46,12 +46,12 @@ TEST_F(HealthTest, ANodeWithoutASnapshotStoreLacksNoSnapshot) {
 }
 
 TEST_F(HealthTest, GivesTheReasonApartFromItsCauses) {
-  options.why_unreachable = [] { return "cannot reach max_machine_stall; or node 3"; };
+  options.internal.why_unreachable = [] { return "cannot reach max_machine_stall; or node 3"; };
   start();
   EXPECT_EQ(jobs().health.readiness(), Readiness::no_leader);
-  EXPECT_EQ(node->why_no_leader(), options.why_unreachable());
+  EXPECT_EQ(node->why_no_leader(), options.internal.why_unreachable());
   EXPECT_EQ(jobs().health.why_not_ready(),
-            (Error{ErrorCode::no_leader, "no leader known; " + options.why_unreachable()}));
+            (Error{ErrorCode::no_leader, "no leader known; " + options.internal.why_unreachable()}));
   holds_writes = true;
   append();
   EXPECT_EQ(node->why_no_leader(), "");

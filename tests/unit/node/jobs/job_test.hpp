@@ -12,11 +12,11 @@
 
 #include <gtest/gtest.h>
 
-#include "keel/node/restore.hpp"
 #include "keel/wire/frame.hpp"
 #include "manual_parts.hpp"
 #include "node/jobs.hpp"
 #include "node/members/redundancy.hpp"
+#include "node/restore.hpp"
 #include "node/storage/repair.hpp"
 #include "test_executor.hpp"
 

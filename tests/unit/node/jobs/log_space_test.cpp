@@ -90,7 +90,7 @@ struct LogInSharedSpace final : LogStore, SharedSpace {
 
 TEST_F(LogSpaceTest, AFollowerOnAHostLeavesTheSpaceInWhichLeadersAcceptDeletions) {
   LogInSharedSpace shared;
-  options.shares_space = true;
+  options.internal.shares_space = true;
   LogSpace of_group({jobs().node, shared, jobs().pilot.machine, jobs().room, raft(), options});
   const auto admits_one = [&](const Entry& one) {
     Message message{GroupId(), NodeId(2), NodeId(1), Term(2), AppendRequest{{Term(2), Index(6)}, Index(), {one}}};

@@ -138,7 +138,7 @@ TEST_F(StartPlanTest, EachProgramHasOneVerdict) {
   // clang-format on
   table.check([&](const Case& is) {
     NodeFacts facts = restart();
-    options.newest_format = is.at("format") == "older" ? format_with_directories : format_with_histories;
+    options.internal.newest_format = is.at("format") == "older" ? format_with_directories : format_with_histories;
     cluster->machine_version = 2;
     facts.machine =
         FoundMachine{Index(std::stoull(is.at("applied"))),

@@ -1,4 +1,4 @@
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "whole_node_test.hpp"
 
 namespace keel::test {

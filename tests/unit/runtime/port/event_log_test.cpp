@@ -14,7 +14,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-// One by one: GCC 12 needs minutes to optimize an initializer list of these variants.
+// One by one: GCC needs minutes to optimize an initializer list of these variants.
 std::vector<NodeEvent> some_events() {
   std::vector<NodeEvent> all;
   all.emplace_back(NodeStarted{});

@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/conformance/transport.hpp"
 #include "test_executor.hpp"
 

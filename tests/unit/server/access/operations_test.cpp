@@ -399,7 +399,7 @@ TEST_F(Operations, TheLargestListSurvivesSnapshotsJoiningRestartsAndARestore) {
 
 TEST_F(Operations, AtFormatLevelOneThereIsTlsButNoUsers) {
   const auto as_of_level_one = [](ReplicaOptions& options) {
-    add_tuning(options, [](ReplicaSettings& settings) { settings.node.newest_format = 1; });
+    add_tuning(options, [](ReplicaSettings& settings) { settings.node.internal.newest_format = 1; });
   };
   found(2, as_of_level_one);
   EXPECT_EQ(change_user(servers_[0], {.name = "ann", .role = UserRole::read}).error().code, ErrorCode::wrong_version);

@@ -124,7 +124,7 @@ TEST_F(Revoking, RemovalsRevokeWhileTlsIsOff) {
   for (Server& server : servers_) {
     server.options.tls = {.directory = {}, .mode = TlsMode::off};
     add_tuning(server.options, [](ReplicaSettings& settings) {
-      settings.node.revoke_until = nullptr;  // as in a Node that a program has assembled
+      settings.node.internal.revoke_until = nullptr;  // as in a Node that a program has assembled
     });
     start(server);
   }

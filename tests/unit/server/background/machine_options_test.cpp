@@ -4,8 +4,8 @@
 
 #include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "real_replica.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keel::test {
 namespace {

@@ -3,8 +3,8 @@
 
 #include "clusters.hpp"
 #include "golden_data.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "released_data.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keel::test {
 namespace {

@@ -8,11 +8,11 @@
 #include <gtest/gtest.h>
 
 #include "keel/replica.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "reserved_port.hpp"
 #include "server/admin/http_server.hpp"
 #include "server/ports/connection_watch.hpp"
 #include "server/ports/event_record.hpp"
+#include "server/replica/admin_client.hpp"
 #include "small_files.hpp"
 #include "temporary_directory.hpp"
 #include "test_executor.hpp"

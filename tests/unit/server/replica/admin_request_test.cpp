@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "keel/base/secret.hpp"
+#include "core/base/secret.hpp"
 #include "server/admin/command_body.hpp"
 #include "server/admin/group_change.hpp"
 #include "server/admin/request.hpp"

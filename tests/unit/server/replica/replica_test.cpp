@@ -19,7 +19,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "keel/base/assert.hpp"
+#include "core/base/assert.hpp"
 #include "keel/replica/recover.hpp"
 #include "keel/storage/memory_log_store.hpp"
 #include "reserved_port.hpp"

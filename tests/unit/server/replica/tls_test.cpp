@@ -5,8 +5,8 @@
 #include "certificates.hpp"
 #include "keel/client.hpp"
 #include "keel/replica.hpp"
-#include "keel/replica/admin_client.hpp"
 #include "reserved_port.hpp"
+#include "server/replica/admin_client.hpp"
 #include "small_files.hpp"
 #include "temporary_directory.hpp"
 

@@ -5,8 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "core/base/json.hpp"
 #include "fleet.hpp"
-#include "keel/base/json.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,10 +1,10 @@
 // Reading a stopped node's log without changing anything, and finding what is damaged in it.
-#include "keel/storage/log_check.hpp"
+#include "stores/storage/wal/log_check.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "keel/storage/read_only_disk.hpp"
+#include "stores/storage/disk/read_only_disk.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 #include "wal_life.hpp"
 

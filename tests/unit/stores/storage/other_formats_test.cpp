@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "keel/storage/data_directory.hpp"
-#include "keel/storage/log_check.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
+#include "stores/storage/wal/log_check.hpp"
 #include "wal_fuzz.hpp"
 
 namespace keel::later_release {
