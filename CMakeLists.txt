@@ -1,11 +1,8 @@
-cmake_minimum_required(VERSION 3.25...4.4)
+cmake_minimum_required(VERSION 4.4)
 file(STRINGS include/keel/base/version.hpp version REGEX "^#define KEEL_VERSION_")
 string(REGEX REPLACE "[^0-9]*([0-9]+)[^0-9]*([0-9]+)[^0-9]*([0-9]+)" "\\1.\\2.\\3" version "${version}")
 project(keel VERSION ${version} LANGUAGES CXX
         DESCRIPTION "Raft consensus engine for C++ programs")
-if(NOT PROJECT_IS_TOP_LEVEL)
-  cmake_policy(VERSION 3.25)  # newer policies would change the cache that Keel shares with the project, such as its install folders
-endif()
 
 option(KEEL_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 set(KEEL_TEST_TIER all CACHE STRING "Which tests to build: quick, slow or all")
@@ -30,7 +27,9 @@ elseif(KEEL_BUILD_APPS AND NOT KEEL_WITH_ASIO)
 endif()
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
-include(GNUInstallDirs)
+if(PROJECT_IS_TOP_LEVEL OR KEEL_BUILD_APPS)  # it writes to the cache, which Keel would share with a project around it
+  include(GNUInstallDirs)
+endif()
 include(KeelProfile)
 if(KEEL_PROFILE AND NOT KEEL_BUILD_APPS)
   message(FATAL_ERROR "KEEL_PROFILE requires KEEL_BUILD_APPS=ON, because the training is one of the programs")

@@ -75,12 +75,13 @@ def reached_from(files: Iterable[Path]) -> set[Path]:
 def built_units() -> list[Unit]:
     """The translation units of the tidy preset, which is a unity build."""
     subprocess.run(["cmake", "--preset", "tidy"], check=True, stdout=subprocess.DEVNULL)
+    libgcc = Path(subprocess.check_output(["g++", "-print-libgcc-file-name"], text=True).strip())
     units = []
     for entry in json.loads((BUILD / "compile_commands.json").read_text()):
         names = included_names(Path(entry["file"])) if "/Unity/" in entry["file"] else [entry["file"]]
         words = shlex.split(entry["command"])
         files = [Path(os.path.relpath(os.path.realpath(name))) for name in names]
-        units.append(Unit(files, words[1:words.index("-o")]))
+        units.append(Unit(files, [*words[1:words.index("-o")], f"--gcc-install-dir={libgcc.parent}"]))
     return units
 
 
@@ -126,7 +127,7 @@ def files_of_turn(files: list[Path], turn: int) -> list[Path]:
 
 def c_checks(files: list[Path]) -> list[Check]:
     """No target of the project compiles C."""
-    return [Check("clang-tidy-22", ["--quiet", str(file), "--", "-std=c99", "-Iinclude"])
+    return [Check("clang-tidy-22", ["--quiet", str(file), "--", "-std=c23", "-Iinclude"])
             for file in files if file.suffix == ".c"]
 
 

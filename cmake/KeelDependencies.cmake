@@ -10,14 +10,8 @@ function(keel_require found what package)
   endif()
 endfunction()
 
-include(CheckCXXSourceCompiles)
-if(NOT KEEL_HAS_CXX23)
-  unset(KEEL_HAS_CXX23 CACHE)  # the standard library may have been replaced since
-  check_cxx_source_compiles("#include <expected>\nint main() { return *std::expected<int, int>(); }" KEEL_HAS_CXX23)
-endif()
-keel_require(KEEL_HAS_CXX23 "GCC 12, Clang 19 or later: ${CMAKE_CXX_COMPILER} lacks C++23's std::expected" g++)
-
-# For library_version.hpp. The size of a type is the one number that CMake can learn without running a program.
+# This number goes into library_version.hpp. The size of a type is the one number that CMake can learn without running a
+# program.
 include(CheckTypeSize)
 block()
   unset(HAVE_KEEL_LIBSTDCXX_RELEASE CACHE)
@@ -25,7 +19,11 @@ block()
   set(CMAKE_REQUIRED_QUIET ON)
   check_type_size("char[_GLIBCXX_RELEASE]" KEEL_LIBSTDCXX_RELEASE BUILTIN_TYPES_ONLY LANGUAGE CXX)
 endblock()
-keel_require(KEEL_LIBSTDCXX_RELEASE "GCC's standard library, libstdc++" g++)
+if(NOT KEEL_LIBSTDCXX_RELEASE GREATER_EQUAL 16 OR (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22))
+  message(FATAL_ERROR "Keel needs GCC 16 or later, or Clang 22 or later with the libstdc++ of that GCC, but the compiler is "
+                      "${CMAKE_CXX_COMPILER} ${CMAKE_CXX_COMPILER_VERSION}. Name another one in CXX, and use a new build "
+                      "tree. Clang takes GCC's folder in --gcc-install-dir.")
+endif()
 
 find_package(Threads REQUIRED)
 find_package(fmt 9 QUIET)

@@ -81,7 +81,7 @@ set(boost_package libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev)
 set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libkeel-c${keel_c_abi} (= ${PROJECT_VERSION}), ${boost_package}, libcereal-dev, libfmt-dev, libssl-dev")
 set(CPACK_DEBIAN_DEV_PACKAGE_SUGGESTS  # for optional parts
     "libgtest-dev, libsqlite3-dev, librocksdb-dev, liblmdb-dev")
-set(CPACK_COMPONENT_DEV_DESCRIPTION "Raft consensus engine for C++ programs: headers and libraries")
+set(CPACK_COMPONENT_DEV_DESCRIPTION "Raft consensus engine for C++ programs: headers and libraries, which need GCC 16")
 set(CPACK_DEBIAN_C_PACKAGE_NAME libkeel-c${keel_c_abi})
 set(CPACK_DEBIAN_C_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_C_PACKAGE_SHLIBDEPS ON)

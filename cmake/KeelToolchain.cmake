@@ -36,7 +36,7 @@ add_compile_options(-fPIC -fno-semantic-interposition)
 
 # A compiler that CI does not use may have new warnings, and these must not stop a user's build.
 set(keel_werror ${KEEL_WERROR})
-if(KEEL_WERROR STREQUAL "AUTO" AND NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|GNU 16|Clang 19)[.]")
+if(KEEL_WERROR STREQUAL "AUTO" AND NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)[.]")
   set(keel_werror OFF)
 endif()
 # Another project cannot act on Keel's warnings, and looking for them takes a tenth of the time.
@@ -44,7 +44,7 @@ if(PROJECT_IS_TOP_LEVEL OR keel_werror)
   add_compile_options(-Wall -Wextra -Wconversion -Wno-sign-conversion $<$<BOOL:${keel_werror}>:-Werror>)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # GCC 12 reports these falsely in its own library headers after inlining.
+  # GCC reports these falsely in its own library headers after inlining.
   add_compile_options(-Wno-restrict -Wno-stringop-overflow -Wno-array-bounds -Wno-stringop-overread)
   if(CMAKE_UNITY_BUILD OR KEEL_BUILD_TESTS)
     add_compile_options(-Wno-subobject-linkage)  # GCC takes the sources included in a unity file for headers

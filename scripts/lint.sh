@@ -43,7 +43,7 @@ lint() {
     die "lint: git lists no such files. Is this a git checkout that belongs to you?"
 
   say "clang-format"
-  ((${#sources[@]} == 0)) || clang-format-19 --dry-run -Werror "${sources[@]}" || failed+=(clang-format)
+  ((${#sources[@]} == 0)) || clang-format-22 --dry-run -Werror "${sources[@]}" || failed+=(clang-format)
 
   say "phrases"
   (phrases) || failed+=(phrases)

@@ -49,6 +49,9 @@ python_tests() {
 arm64() {
   (($# == 0)) || die "unexpected argument '$1'. Usage: ./dev arm64"
   need run speed clang arm64
+  local wanted
+  mapfile -t wanted < <(packages arm64-gcc)
+  from_conda_forge "$PWD/build/arm64-gcc" "${wanted[@]}"
   tests/arm64/sysroot
   tests/arm64/emulate true  # fails before the long build if it cannot work
   configure arm64

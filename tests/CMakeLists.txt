@@ -21,7 +21,9 @@ get_property(apps GLOBAL PROPERTY KEEL_APPS)
 
 set(patience 1)
 set(sanitized)
+set(with_scripts ON)  # the tests that are no programs of GoogleTest: examples, pages, Python and installations
 if(KEEL_SANITIZE)
+  set(with_scripts OFF)
   set(patience 5)
   set(sanitized KEEL_SANITIZED)
   list(FILTER apps EXCLUDE REGEX "^keel-(check|demo)$")  # they handle no foreign bytes
@@ -29,7 +31,7 @@ endif()
 if(KEEL_SANITIZE AND KEEL_QUICK_BUILD)
   include(sanitizers.cmake)
 endif()
-if(KEEL_QUICK_BUILD)
+if(KEEL_QUICK_BUILD AND NOT KEEL_SANITIZE MATCHES "thread")
   include(turns.cmake)
 endif()
 include(tiers.cmake)
@@ -334,7 +336,7 @@ if(sources AND apps)
 endif()
 
 # The page of a trace, and its diagrams, in a headless Chromium.
-if(TARGET keel-sim AND NOT KEEL_SANITIZE)
+if(TARGET keel-sim AND with_scripts)
   find_program(KEEL_NODE node REQUIRED)
   find_program(KEEL_CHROMIUM NAMES chromium chromium-browser REQUIRED)
   find_program(KEEL_CHROMEDRIVER chromedriver REQUIRED)
@@ -355,7 +357,7 @@ if(TARGET keel-sim AND NOT KEEL_SANITIZE)
 endif()
 
 # The page of the admin port, likewise.
-if(TARGET keelkv AND NOT KEEL_SANITIZE)
+if(TARGET keelkv AND with_scripts)
   find_program(KEEL_NODE node REQUIRED)
   find_program(KEEL_CHROMIUM NAMES chromium chromium-browser REQUIRED)
   find_program(KEEL_CHROMEDRIVER chromedriver REQUIRED)
@@ -367,7 +369,7 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
 endif()
 
 # The installed manual, likewise.
-if(TARGET keelkv AND NOT KEEL_SANITIZE)
+if(TARGET keelkv AND with_scripts)
   set(manual "${CMAKE_CURRENT_BINARY_DIR}/manual")
   add_test(NAME manual_links
            COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/page/manual_links.py" "${PROJECT_SOURCE_DIR}" "${manual}")
@@ -378,7 +380,7 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
 endif()
 
 # The admin port with the real HAProxy, and the metrics and alert rules with the real promtool.
-if(TARGET keelkv AND NOT KEEL_SANITIZE)
+if(TARGET keelkv AND with_scripts)
   find_program(KEEL_HAPROXY haproxy PATHS /usr/sbin REQUIRED)
   find_program(KEEL_PROMTOOL promtool REQUIRED)
   set(monitoring "${CMAKE_CURRENT_SOURCE_DIR}/monitoring")
@@ -447,7 +449,7 @@ include(install/examples.cmake)
 
 if(TARGET keel_replica)  # for ./dev upgrade-check and monitoring_hosts
   add_executable(upgrade_host upgrade/host.cpp)
-  if(KEEL_SANITIZE)
+  if(NOT with_scripts)
     set_target_properties(upgrade_host PROPERTIES EXCLUDE_FROM_ALL ON)
   endif()
   target_include_directories(upgrade_host PRIVATE support)
@@ -455,12 +457,13 @@ if(TARGET keel_replica)  # for ./dev upgrade-check and monitoring_hosts
   keel_precompile(upgrade_host server)
 endif()
 
-if(NOT KEEL_SANITIZE)
+if(with_scripts)
   add_test(NAME without_boost COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/without-boost" "${CMAKE_CXX_COMPILER}"
                                       "${PROJECT_SOURCE_DIR}/include" "${PROJECT_BINARY_DIR}/generated/include")
-  find_program(KEEL_CLANG clang++-19)
+  find_program(KEEL_CLANG clang++-22)
   add_test(NAME compile_errors COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/compile_errors/check.py"
-                                       "${PROJECT_SOURCE_DIR}/include" "${CMAKE_CXX_COMPILER}" "$<$<BOOL:${KEEL_CLANG}>:${KEEL_CLANG}>"
+                                       "${PROJECT_SOURCE_DIR}/include" "${CMAKE_CXX_COMPILER}"
+                                       "$<$<BOOL:${KEEL_CLANG}>:${PROJECT_SOURCE_DIR}/scripts/clang++>"
            COMMAND_EXPAND_LISTS)
   add_executable(no_rtti no_rtti/main.cpp)
   target_include_directories(no_rtti PRIVATE support)

@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [.ci/run, ./dev newest gcc]  # the image has GCC 12, and the second command installs GCC 16
+        command: [.ci/run, ./dev newest gcc]  # the second command has the newest libraries
     container:
       image: debian:12
       # The tests make network namespaces and small file systems, and orphaned servers need an init process.
@@ -39,6 +39,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - run: packaging/install-toolchain / && ldconfig
       - run: ${{ matrix.command }}
 
   readme:
@@ -53,7 +54,13 @@ jobs:
       image: ${{ matrix.system }}
       options: --init
     steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: packaging/install-toolchain / && ldconfig
       - run: ./dev demo --no-wait
       - run: ./dev test
       - run: ./dev install

@@ -238,7 +238,9 @@ def build(site: Path, work: Path, log: Path) -> None:
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["--options"]:
-        OPTIONS.write_text(with_meanings(OPTIONS.read_text()))
+        updated = with_meanings(OPTIONS.read_text())
+        if updated != OPTIONS.read_text():  # in CI, a test may be reading the page
+            OPTIONS.write_text(updated)
         sys.exit()
     if len(sys.argv) not in (2, 3) or os.path.exists(sys.argv[1]) or sys.argv[1].startswith("-"):
         sys.exit(__doc__)

@@ -1,5 +1,5 @@
 # A slow state machine on its own thread, and a task that runs only on the leader.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(background LANGUAGES CXX)
 
 find_package(keel REQUIRED)

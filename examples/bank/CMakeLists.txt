@@ -1,5 +1,5 @@
 # A replicated service whose state is in SQLite.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(bank LANGUAGES CXX)
 
 find_package(keel REQUIRED COMPONENTS sqlite)

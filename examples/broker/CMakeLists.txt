@@ -1,5 +1,5 @@
 # A message broker: timers, consumers that follow the log, and work on the leader only.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(broker LANGUAGES CXX)
 
 find_package(keel REQUIRED)

@@ -1,7 +1,7 @@
 # The counter in C. Without CMake: cc -o counter main.c $(pkg-config --cflags --libs keel-c)
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(counter LANGUAGES C)
-set(CMAKE_C_STANDARD 99)
+set(CMAKE_C_STANDARD 23)
 
 find_package(keel REQUIRED COMPONENTS c)
 add_executable(counter main.c)

@@ -1,4 +1,4 @@
-// The counter of examples/hello in C99. Type a number to add it, or "sum" to read.
+// The counter of examples/hello in C23. Type a number to add it, or "sum" to read.
 #include <inttypes.h>
 #include <keel/keel.h>
 #include <stdio.h>
@@ -6,9 +6,9 @@
 #include <string.h>
 
 static uint64_t number_in(const char* data, size_t size) {
-  char text[64] = {0};  // `data` does not end with a 0 byte
+  char text[64] = {};  // `data` does not end with a 0 byte
   memcpy(text, data, size < sizeof text ? size : sizeof text - 1);
-  return strtoull(text, NULL, 10);
+  return strtoull(text, nullptr, 10);
 }
 
 static int save(void* sum, keel_buffer* state) {
@@ -17,8 +17,7 @@ static int save(void* sum, keel_buffer* state) {
   return keel_buffer_append(state, text, (size_t)size);
 }
 
-static int load(void* sum, const char* state, size_t size, keel_buffer* reason) {
-  (void)reason;
+static int load(void* sum, const char* state, size_t size, keel_buffer* /*reason*/) {
   *(uint64_t*)sum = number_in(state, size);
   return 0;
 }
@@ -29,8 +28,7 @@ static int execute(void* sum, const keel_command* command, keel_buffer* reply) {
   return save(sum, reply);
 }
 
-static int query(void* sum, uint64_t index, int64_t time_ms, keel_buffer* answer) {
-  (void)index, (void)time_ms;
+static int query(void* sum, uint64_t /*index*/, int64_t /*time_ms*/, keel_buffer* answer) {
   return save(sum, answer);
 }
 
@@ -42,7 +40,7 @@ int main(int argc, char** argv) {
   const keel_member all[] = {{1, "127.0.0.1:7101"}, {2, "127.0.0.1:7102"}, {3, "127.0.0.1:7103"}};
   const keel_replica_options options = {.struct_size = sizeof options,
                                         .cluster = "counter",
-                                        .id = strtoull(argv[1], NULL, 10),
+                                        .id = strtoull(argv[1], nullptr, 10),
                                         .members = all,
                                         .member_count = 3,
                                         .directory = argv[2]};
@@ -55,8 +53,8 @@ int main(int argc, char** argv) {
   }
   for (char word[64]; scanf("%63s", word) == 1;) {
     keel_result* result;
-    error = strcmp(word, "sum") == 0 ? keel_replica_read(replica, query, &sum, NULL, &result)
-                                     : keel_replica_submit(replica, word, strlen(word), NULL, &result);
+    error = strcmp(word, "sum") == 0 ? keel_replica_read(replica, query, &sum, nullptr, &result)
+                                     : keel_replica_submit(replica, word, strlen(word), nullptr, &result);
     puts(error ? error->message : result->data);
     fflush(stdout);
     keel_error_free(error);

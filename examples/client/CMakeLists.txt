@@ -1,5 +1,5 @@
 # A replicated service, and a program outside its cluster that uses it over TCP.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(client LANGUAGES CXX)
 
 find_package(keel REQUIRED)

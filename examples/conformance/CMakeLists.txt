@@ -1,5 +1,5 @@
 # Tests for an executor, a transport and a log store of your own. Here they test parts that Keel ships.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(conformance LANGUAGES CXX)
 
 find_package(keel REQUIRED COMPONENTS sim)

@@ -1,5 +1,5 @@
 # A consumer of keys that keeps an exact copy of a table.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(copy LANGUAGES CXX)
 
 find_package(keel REQUIRED COMPONENTS rocksdb)

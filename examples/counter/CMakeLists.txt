@@ -1,5 +1,5 @@
 # The README's program. Copy this folder and replace the counter to get a replicated service of your own.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(counter LANGUAGES CXX)
 
 find_package(keel REQUIRED)

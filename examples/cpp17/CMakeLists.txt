@@ -1,5 +1,5 @@
 # The counter in C++17. keel::c leaves the standard as it is, and needs no Boost.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(counter LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 17)
 

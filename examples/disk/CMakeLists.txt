@@ -1,5 +1,5 @@
 # The excerpts of docs/guide/ about state on disk, as one program.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(disk LANGUAGES CXX)
 
 find_package(keel REQUIRED COMPONENTS rocksdb)

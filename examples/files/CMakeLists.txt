@@ -1,5 +1,5 @@
 # Files of megabytes, replicated with a log of bytes.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(files LANGUAGES CXX)
 
 find_package(keel REQUIRED)

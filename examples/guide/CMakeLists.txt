@@ -1,5 +1,5 @@
 # The short excerpts of docs/guide/, as one program.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(guide LANGUAGES CXX)
 
 find_package(keel REQUIRED)

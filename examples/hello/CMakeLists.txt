@@ -1,5 +1,5 @@
 # The smallest service that encodes its own commands and snapshots. examples/counter uses typed commands instead.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(hello LANGUAGES CXX)
 
 find_package(keel REQUIRED)

@@ -1,5 +1,5 @@
 # The HTTP service of docs/guide/http-service.md, in two releases. It needs cpp-httplib (Debian: libcpp-httplib-dev).
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(http LANGUAGES CXX)
 
 find_package(keel REQUIRED)

@@ -1,6 +1,7 @@
 # The recipes from C++, C and Python. All three programs use the same directory in the test.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(recipes LANGUAGES C CXX)
+set(CMAKE_C_STANDARD 23)
 
 find_package(keel REQUIRED)
 add_executable(recipes main.cpp)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 static void check(keel_error* error) {
-  if (error == NULL) return;
+  if (error == nullptr) return;
   fprintf(stderr, "%s\n", error->message);
   exit(1);
 }
@@ -20,18 +20,18 @@ int main(int argc, char** argv) {
                                         .member_count = 1,
                                         .directory = argv[2],
                                         .recipes = 1};
-  keel_replica* replica = NULL;
-  check(keel_replica_open(&options, NULL, &replica));
+  keel_replica* replica = nullptr;
+  check(keel_replica_open(&options, nullptr, &replica));
 
-  keel_recipes* recipes = NULL;
-  keel_recipe_result* result = NULL;
+  keel_recipes* recipes = nullptr;
+  keel_recipe_result* result = nullptr;
   check(keel_replica_recipes(replica, &recipes));
-  check(keel_lock_acquire(recipes, "report", NULL, 0, NULL, &result));
+  check(keel_lock_acquire(recipes, "report", nullptr, 0, nullptr, &result));
   printf("writing the report with token %" PRIu64 "\n", result->token);
   keel_held_lock_free(result->lock);
   keel_recipe_result_free(result);
 
-  check(keel_counter_add(recipes, "runs", 1, NULL, &result));
+  check(keel_counter_add(recipes, "runs", 1, nullptr, &result));
   printf("this is run %" PRId64 "\n", result->count);
   keel_recipe_result_free(result);
   keel_recipes_free(recipes);

@@ -1,5 +1,5 @@
 # The life of a service: backup and restore, more and other members, a new release. And one whose commands are slow.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(service LANGUAGES CXX)
 
 # Uses an installed Keel if there is one, and otherwise builds it from this source.

@@ -1,5 +1,5 @@
 # A key-value service on disk, whose ranges split as they grow and move to a new host.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(shards LANGUAGES CXX)
 
 find_package(keel REQUIRED COMPONENTS rocksdb)

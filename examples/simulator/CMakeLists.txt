@@ -1,6 +1,6 @@
 # Tests of your own state machine in the simulator: a typed one, a scripted one, random runs that find a planted bug,
 # whole replicas with an operator, and hosts with many groups.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(simulator LANGUAGES CXX)
 
 find_package(keel REQUIRED COMPONENTS sim)

@@ -1,6 +1,6 @@
 # State machines with snapshots: one in memory whose snapshots are copy-on-write, one that is durable by itself, and
 # one whose snapshots are directories.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(snapshots LANGUAGES CXX)
 
 find_package(keel REQUIRED)

@@ -1,5 +1,5 @@
 # A keel::Node that talks to its peers through ZeroMQ, or with -DTRANSPORT=grpc through gRPC.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(transports_example LANGUAGES CXX)
 set(TRANSPORT zeromq CACHE STRING "zeromq or grpc")
 

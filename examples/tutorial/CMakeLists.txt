@@ -1,5 +1,5 @@
 # The lock service of docs/guide/tutorial.md.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(tutorial LANGUAGES CXX)
 
 find_package(keel REQUIRED)

@@ -1,5 +1,5 @@
 # Typed commands with Protobuf as a codec of your own, and in Python. examples/tutorial uses cereal.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(typed LANGUAGES CXX)
 
 find_package(keel REQUIRED)

@@ -3,8 +3,18 @@
 # Any image of Debian 12.
 ARG BASE=debian:12-slim
 
+# Debian 12 has neither GCC 16 nor CMake 4.4.
+FROM mambaorg/micromamba:2 AS toolchain
+USER root
+COPY packaging/install-toolchain /usr/local/bin/
+RUN install-toolchain /toolchain
+
 # This stage has a compiler, and Keel in /usr/local, so it can build your own service too.
 FROM ${BASE} AS build
+COPY --from=toolchain /toolchain/ /
+RUN ldconfig
+# The last stage has only Debian's libstdc++.
+ENV LDFLAGS=-static-libstdc++
 WORKDIR /usr/src/keel
 COPY . .
 # How many compilers run at once; by default one for each core.

@@ -1,10 +1,12 @@
-# Clang for arm64, with the libraries that the script `sysroot` has unpacked.
+# Clang for arm64, with the libraries that the script `sysroot` has unpacked, and the standard library of conda-forge's GCC.
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR aarch64)
 cmake_path(SET CMAKE_SYSROOT NORMALIZE "${CMAKE_CURRENT_LIST_DIR}/../../build/arm64-sysroot")
-set(CMAKE_CXX_COMPILER clang++-19)
+set(CMAKE_CXX_COMPILER clang++-22)
+file(GLOB gcc "${CMAKE_SYSROOT}/../arm64-gcc/lib/gcc/aarch64-conda-linux-gnu/*")
+set(CMAKE_CXX_FLAGS_INIT "--gcc-install-dir=${gcc}")
 set(CMAKE_CXX_COMPILER_TARGET aarch64-linux-gnu)
-set(CMAKE_EXE_LINKER_FLAGS_INIT -fuse-ld=mold)
+set(CMAKE_EXE_LINKER_FLAGS_INIT "-fuse-ld=mold -static-libstdc++ -static-libgcc")
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
 set(CMAKE_FIND_ROOT_PATH_MODE_INCLUDE ONLY)
 set(CMAKE_FIND_ROOT_PATH_MODE_LIBRARY ONLY)

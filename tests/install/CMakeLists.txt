@@ -1,5 +1,5 @@
 # Another project: it contains Keel (with -DKEEL=<source folder>), or asks an installed Keel for a part that does not exist.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(other LANGUAGES CXX)
 
 if(KEEL)

@@ -13,13 +13,13 @@ class Dev(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.root = Path(folder.name).resolve()
-        for name in ("bin", "keel/packaging", "keel/tests"):
+        for name in ("bin", "keel/packaging", "keel/scripts", "keel/tests"):
             (self.root / name).mkdir(parents=True)
-        for name in ("dev", "packages.txt", "packaging/missing-packages", "tests/report"):
+        for name in ("dev", "packages.txt", "packaging/missing-packages", "scripts/clang++", "tests/report"):
             shutil.copy(REPOSITORY / name, self.root / "keel" / name)
         for name in "awk bash cat dirname echo env grep mkdir nproc realpath rm sed sort true xargs".split():
             (self.root / "bin" / name).symlink_to(shutil.which(name))
-        self.program("cmake", 'echo "CXX=$CXX cmake $*"')
+        self.program("cmake", 'test "$1" != --version || echo "cmake version 4.4.0"; echo "CXX=$CXX cmake $*"')
         self.program("ctest", 'echo "ctest $*"')
         self.program("sudo", 'shift; "$@"')
 
@@ -72,14 +72,15 @@ class Dev(unittest.TestCase):
         self.assertRegex(self.dev("test"), r"(?s)CXX= cmake --preset quick.*ctest.*\./dev test all adds")
 
     def test_uses_only_a_clang_that_works(self):
-        self.program("clang++-19", "exit 1")
+        self.program("g++", "echo /gcc/16/libgcc.a")
+        self.program("clang++-22", "exit 1")
         self.assertIn("CXX= cmake --preset quick", self.dev("test"))
-        self.program("clang++", "exit 0")
-        self.assertIn("CXX=clang++ cmake --preset quick", self.dev("test"))
+        self.program("clang++-22", 'test "$1" = --gcc-install-dir=/gcc/16')
+        self.assertIn("/scripts/clang++ cmake --preset quick", self.dev("test"))
 
-    def test_only_the_tree_of_the_packages_gets_the_compiler_of_the_system(self):
-        self.assertIn("CXX=/usr/bin/c++ cmake --preset package", self.dev("build", "package"))
-        self.assertIn("CXX= cmake --preset release", self.dev("build", "release"))
+    def test_names_the_versions_if_cmake_is_too_old(self):
+        self.program("cmake", "echo cmake version 3.25.1")
+        self.assertIn("needs CMake 4.4 or later", self.dev("test", status=1))
 
     def test_fetches_node_only_if_it_is_too_old(self):
         self.program("npm", "exit 0")

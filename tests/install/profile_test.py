@@ -8,7 +8,7 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small LANGUAGES CXX)
 set(KEEL_PROFILE OFF CACHE STRING "")
 include(cmake/KeelProfile.cmake)
@@ -94,9 +94,9 @@ class Profile(unittest.TestCase):
         self.end_training_with("_exit(0)")
         self.assertIn("missing-profile", self.install("--profile", succeeds=False))
 
-    @unittest.skipUnless(shutil.which("clang++-19"), "needs Clang")
+    @unittest.skipUnless(shutil.which("clang++-22"), "needs Clang")
     def test_clang_is_refused_before_anything_is_compiled(self):
-        output = self.install("--profile", succeeds=False, compiler="clang++-19")
+        output = self.install("--profile", succeeds=False, compiler="clang++-22")
         self.assertIn("requires GCC", output)
         self.assertNotIn("Building", output)
 

@@ -1,6 +1,6 @@
 # Script: cmake -DBUILD=<build folder> -DVERSION=<Keel's version> -P version.cmake
 # Checks which requests of find_package this release satisfies, and which a later release with the same rule would.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 file(READ "${BUILD}/keelConfigVersion.cmake" rule)
 
 # expect(<whether it is found> <installed version> <request>...)

@@ -11,6 +11,11 @@ install() { inside apt-get -q -y --no-install-recommends install "$@"; }
 # in_venv <name> <command...>: as after that virtual environment's `activate`
 in_venv() { inside env "PATH=/root/$1/bin:/usr/bin" "${@:2}"; }
 
+install_toolchain() {
+  step "install GCC 16 and CMake" packaging/install-toolchain "$root"
+  inside ldconfig
+}
+
 # repository_in <folder>: not a shallow clone, because Git 2.39 never finishes pip's partial clone of one
 repository_in() {
   git init --quiet "$1" && git archive HEAD | tar -x -C "$1" && git -C "$1" add --all --force &&

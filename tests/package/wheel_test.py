@@ -78,7 +78,7 @@ class Wheel(unittest.TestCase):
 
     def test_pip_names_missing_programs(self):
         output = self.pip("wheel", REPOSITORY / "python", status=1, PATH=str(self.folder))
-        self.assertRegex(output, r"are missing:\s+apt-get install cmake g\+\+ ninja-build\n")
+        self.assertIn("needs GCC 16, CMake 4.4 and Ninja. Not on the PATH: CMake, GCC, Ninja.", output)
 
     def test_a_missing_library_is_named_before_anything_is_compiled(self):
         (self.folder / "without.cmake").write_text("set(CMAKE_DISABLE_FIND_PACKAGE_fmt ON)\n")

@@ -53,7 +53,7 @@ def build(work: Path) -> dict[str, Path]:
         raise SystemExit(f"keel: Keel runs only on Linux, not on {sys.platform}")
     tree = _build_tree(work)
     if prerequisites.missing_programs():
-        raise SystemExit(prerequisites.advice("a program to compile the engine is not on the PATH"))
+        raise SystemExit(prerequisites.advice("the engine cannot be compiled"))
     _configure(tree)
     if not _cmake("--build", tree, "--parallel", _jobs(), "--target", "keel_c", "wheel_keelctl"):
         raise SystemExit(prerequisites.advice("the engine did not compile"))

@@ -6,16 +6,12 @@ import subprocess
 from . import project
 
 
-def _programs() -> dict[str, bool]:
-    """For the Debian package of each program, whether that program or an equivalent is there."""
+def missing_programs() -> set[str]:
     def has(*names: str) -> bool:
         return any(map(shutil.which, names))
-    return {"cmake": has("cmake"), "ninja-build": has("ninja", "make"),
-            "g++": bool(os.environ.get("CXX")) or has("c++", "g++", "clang++")}
-
-
-def missing_programs() -> set[str]:
-    return {package for package, is_there in _programs().items() if not is_there}
+    found = {"CMake": has("cmake"), "Ninja": has("ninja", "make"),
+             "GCC": bool(os.environ.get("CXX")) or has("c++", "g++", "clang++")}
+    return {program for program, is_there in found.items() if not is_there}
 
 
 def _missing_libraries() -> set[str]:
@@ -26,13 +22,14 @@ def _missing_libraries() -> set[str]:
     if bash is None:
         return set()
     listed = subprocess.run([bash, script, "run"], env={**os.environ, "PATH": path}, capture_output=True, text=True)
-    return set(listed.stdout.split()) - set(_programs())
+    return set(listed.stdout.split())
 
 
 def advice(problem: str) -> str:
-    missing = missing_programs() | _missing_libraries()
-    if not missing:
-        return f"keel: {problem}. See the messages above."
-    return (f"keel: {problem}. These Debian packages are missing:\n\n"
-            f"    apt-get install {' '.join(sorted(missing))}\n\n"
-            "On a system without apt, install their equivalents, with GCC 12 or Clang 19 or later.")
+    text = f"keel: {problem}. The build needs GCC 16, CMake 4.4 and Ninja."
+    if programs := missing_programs():
+        text += f" Not on the PATH: {', '.join(sorted(programs))}."
+    if packages := _missing_libraries():
+        text += (f" These Debian packages are missing:\n\n    apt-get install {' '.join(sorted(packages))}\n\n"
+                 "On a system without apt, install their equivalents.")
+    return text

@@ -1,5 +1,5 @@
 # A project with its own SQLite. It defines that target before it finds Keel, or afterwards with -DLATE=ON.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(own_sqlite LANGUAGES CXX)
 
 if(LATE)
