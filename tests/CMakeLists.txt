@@ -13,7 +13,8 @@
 # tests/no_rtti/              -> no_rtti          a program that is compiled with -fno-rtti
 # tests/release_name/         -> release_name     the default name of a release, with machines in shared objects
 # tiers.cmake says which of these are the quick tier.
-# tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
+# tests/upgrade/old-examples  -> old_examples     the examples of the last release, compiled
+# tests/lint/ and the rest of tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
 option(KEEL_FUZZ "Link fuzz targets with libFuzzer, which needs Clang, instead of the corpus replayer" OFF)
 include(GoogleTest)
 get_property(layers GLOBAL PROPERTY KEEL_LAYERS)

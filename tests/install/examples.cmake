@@ -85,6 +85,11 @@ if(examples AND with_scripts)
                                   "${PROJECT_BINARY_DIR}/examples/hello/counter")
   set_tests_properties(languages PROPERTIES FIXTURES_REQUIRED example_hello TIMEOUT 600 COST 8)
   set_property(TEST languages APPEND PROPERTY RESOURCE_LOCK ports_of_hello)
+  if(KEEL_HTTPLIB AND KEEL_WITH_ROCKSDB)
+    add_test(NAME old_examples COMMAND "${in_turn}" 0 2 "${CMAKE_CURRENT_SOURCE_DIR}/upgrade/old-examples" "${CMAKE_CXX_COMPILER}"
+                                       "${prefix}")
+    set_tests_properties(old_examples PROPERTIES FIXTURES_REQUIRED install_tree SKIP_RETURN_CODE 77 TIMEOUT 900 COST 20)
+  endif()
   add_test(NAME package_version COMMAND ${CMAKE_COMMAND} "-DBUILD=${PROJECT_BINARY_DIR}" -DVERSION=${PROJECT_VERSION}
                                         -P "${CMAKE_CURRENT_SOURCE_DIR}/install/version.cmake")
   add_test(NAME other_project COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/check" "${PROJECT_SOURCE_DIR}"

@@ -218,6 +218,18 @@ TEST(Settings, AFilesRefusalNamesFileLineKeyValueAndWhatIsAllowed) {
               StartsWith(":5: max-bulk '1'"));  // invalid, even though the flag overrides it
 }
 
+TEST(Settings, AFileThatVersion030PrintedIsAcceptedAfterTheUpgradeSteps) {
+  std::ifstream printed(KEEL_SOURCE_DIR "/tests/golden/0.3.0/printed-config.toml");
+  std::string upgraded;
+  for (std::string line; std::getline(printed, line);) {
+    if (!line.starts_with("start =") && !line.starts_with("tls-mode =")) upgraded += line + "\n";
+  }
+  const ConfigFile file(upgraded);
+  const std::string path = file.path();
+  const auto settings = parse({"--config", path.c_str()});
+  EXPECT_TRUE(settings) << settings.error().text;
+}
+
 TEST(Settings, AFileMustBeThereAndHaveWhatIsRequired) {
   EXPECT_THAT(refusal({"--config", "/nowhere/keelkv.toml"}),
               HasSubstr("/nowhere/keelkv.toml: cannot read the configuration file: No such file or directory"));
