@@ -49,7 +49,7 @@ template <class... Parts>
     prefetch_first<4 * cache_line>(machine);
   for (const void* const part : jobs.host_memory.snapshot_policy)
     __builtin_prefetch(part);
-  prefetch_between(&options.snapshot_policy, &options.founding_format);
+  prefetch_between(&options.snapshot_policy, &options.internal.newest_format);
   prefetch_first<2 * cache_line>(&jobs.timed.table());
   prefetch_parts(jobs.state, jobs.retention, jobs.snapshot_set, jobs.results, jobs.metadata.notes().stack,
                  jobs.metadata.notes().differs_at, jobs.restorer, jobs.timer_trigger, jobs.snapshotter, jobs.digester,
