@@ -116,7 +116,7 @@ class Recipes::Thread {
   std::promise<void> closed_;
   const std::shared_future<void> is_closed_ = closed_.get_future();
   ThreadExecutor executor_{[this](Task& task) { run(task); }};
-  recipes::Calls calls_{executor_, *channel_, Seed::draw(), name_of_process()};
+  recipes::Calls calls_{executor_, *channel_, Seed::draw().drawn, name_of_process()};
 };
 
 Recipes::Recipes(Replica& replica, const RecipeMachine& machine)
