@@ -23,7 +23,7 @@ struct Replica {
   unsigned life = 0;                // number of restarts; stays 0 without reads, where it makes no difference
 
   [[nodiscard]] Disk issued() const;
-  // A hash of everything except time that a later step can depend on (docs/internals/checking.md).
+  // A hash of everything except time that a later step can depend on (docs/internals/testing.md).
   [[nodiscard]] std::uint64_t identity() const;
   // Whether this node ignores this candidate only because of what it has heard, or promised, within an election timeout.
   [[nodiscard]] bool holds_back(NodeId candidate) const;

@@ -21,7 +21,7 @@
 
 // Scenario tests: situations that a Raft cluster must survive, produced with chosen messages at chosen moments.
 //
-// Each test is tagged with the scenario it checks (`// scenario: E-01`, see docs/internals/scenarios.md) and the hazard
+// Each test is tagged with the scenario it checks (`// scenario: E-01`, see docs/internals/testing.md) and the hazard
 // it guards against (`// hazard: H12`, see docs/internals/hazards.md). Time is virtual: nothing sleeps, and equal runs
 // have equal results. A World checks all Raft invariants after every step, so that a test only checks what is special
 // about its scenario.

@@ -64,7 +64,7 @@ struct RocksdbOptions {
   // Runs one committed command on a write batch, and returns its reply: see RocksdbCommand.
   RocksdbCommand execute;
   // Changes RocksDB's options before the database is opened: memory, compression, filters, threads. Replicas may differ
-  // in all but the comparator. Options that would change results or durability are ignored: docs/reference/stores.md
+  // in all but the comparator. Options that would change results or durability are ignored: docs/guide/databases.md
   // lists them.
   std::function<void(rocksdb::Options&)> configure = {};
   // The version of your commands that this program has, and the version that each command needs.

@@ -414,7 +414,7 @@ Error error_of_opening(const rocksdb::Status& status, const std::filesystem::pat
 
 void warn_of_ignored(const rocksdb::DB& db, const std::vector<std::string>& options) {
   for (const std::string& name : options)
-    rocksdb::Warn(db.GetDBOptions().info_log, "Keel ignores the option %s (docs/reference/stores.md)", name.c_str());
+    rocksdb::Warn(db.GetDBOptions().info_log, "Keel ignores the option %s (docs/guide/databases.md)", name.c_str());
 }
 
 Error error_of(const rocksdb::Status& status, const std::filesystem::path& path) {
