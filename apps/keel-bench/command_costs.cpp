@@ -28,7 +28,7 @@
 #include "keel-demo/child.hpp"
 #include "keel/typed/cereal.hpp"
 #include "keel/typed/machine.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 #if __has_include(<valgrind/callgrind.h>)
 #include <valgrind/callgrind.h>

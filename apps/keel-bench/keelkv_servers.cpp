@@ -4,7 +4,7 @@
 
 #include "keel-bench/certificates.hpp"
 #include "keel-bench/interrupt.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace bench {
 

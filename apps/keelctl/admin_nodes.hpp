@@ -14,7 +14,7 @@
 #include "core/base/token_file.hpp"
 #include "keel/replica/report.hpp"
 #include "runtime/net/address.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keelctl {
 

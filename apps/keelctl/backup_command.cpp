@@ -23,7 +23,7 @@
 #include "keelkv/data/numbers.hpp"
 #include "keelkv/resp/resp_client.hpp"
 #include "runtime/tls/blocking.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keelctl {
 namespace {

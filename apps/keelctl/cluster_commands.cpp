@@ -11,7 +11,7 @@
 #include "hosts/formats/range_format.hpp"
 #include "hosts/offline/group_recovery.hpp"
 #include "keelctl/output.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keelctl {
 namespace {

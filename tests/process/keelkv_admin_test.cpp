@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "keelkv_cluster.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keel::test {
 namespace {

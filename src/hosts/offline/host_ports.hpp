@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "hosts/offline/host_waits.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/admin/group_copies.hpp"
-#include "server/replica/admin_client.hpp"
 
 namespace keel {
 

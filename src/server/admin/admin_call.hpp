@@ -9,7 +9,7 @@
 #include "keel/port/completion.hpp"
 #include "runtime/net/network.hpp"
 #include "runtime/port/scoped_timer.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keel {
 

@@ -8,8 +8,8 @@
 #include "keel/replica/options.hpp"
 #include "runtime/tls/context.hpp"
 #include "server/admin/admin_call.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/group/platform.hpp"
-#include "server/replica/admin_client.hpp"
 
 namespace keel {
 

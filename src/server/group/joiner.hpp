@@ -11,7 +11,7 @@
 #include "keel/node/node.hpp"
 #include "runtime/port/scoped_timer.hpp"
 #include "server/admin/admin_call.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keel {
 

@@ -1,5 +1,5 @@
 // Requests to an admin port that block, for tools.
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 #include <fmt/format.h>
 

@@ -11,8 +11,8 @@
 
 #include "core/base/json.hpp"
 #include "keel/replica/report.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/group/genesis.hpp"
-#include "server/replica/admin_client.hpp"
 #include "sim/operator/fault_injector.hpp"
 #include "sim/operator/site.hpp"
 #include "sim/operator/users.hpp"

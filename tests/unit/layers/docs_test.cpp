@@ -149,8 +149,7 @@ TEST(Docs, TheContentsLinkToEveryPage) {
   const std::set<std::string> links = links_in("docs/README.md");
   for (const Path& page : files_below("docs", {".md"})) {
     const std::string name = page.lexically_relative(Path(KEEL_SOURCE_DIR) / "docs").string();
-    const bool has_moved = text_of(page).contains("This page has moved");  // it stays for old links
-    EXPECT_TRUE(links.contains(name) || name == "README.md" || has_moved) << name;
+    EXPECT_TRUE(links.contains(name) || name == "README.md") << name;
   }
 }
 

@@ -110,12 +110,14 @@ TEST(Reference, ListsEveryOptionWithItsDefault) {
   std::string headers;
   for (const Path& header : files_below("include/keel", {".hpp"})) {
     // The options for C++17 are those of keel.h, which describes them.
-    if (header.parent_path().filename() != "sim" && header.filename() != "keel17.hpp") headers += code_of(header);
+    const bool is_listed = header.filename() != "keel17.hpp" && header.filename() != "internal_options.hpp";
+    if (is_listed && header.parent_path().filename() != "sim") headers += code_of(header);
   }
   const std::set<std::string> structs = matches(headers, std::regex(R"(\nstruct (\w+(?:Options|Limits)) \{)"));
   expect_same(structs, matches(text_of(options_page), std::regex(R"(\n### (\w+))")), options_page);
   for (const std::string& name : structs) {
-    const Table fields = fields_of(between(headers, "\nstruct " + name + " {", "\n};"));
+    Table fields = fields_of(between(headers, "\nstruct " + name + " {", "\n};"));
+    fields.erase("internal");
     const Table table = documented(options_page, name);
     expect_same(names_of(fields), names_of(table), name + " in " + options_page);
     for (const auto& [field, value] : table) {

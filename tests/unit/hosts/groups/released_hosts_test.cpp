@@ -7,7 +7,7 @@
 #include "keel/host.hpp"
 #include "key_counters.hpp"
 #include "reserved_port.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "hosts/offline/host_ports.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/group/watched_call.hpp"
-#include "server/replica/admin_client.hpp"
 #include "virtual_ranges.hpp"
 
 namespace keel::test {

@@ -5,7 +5,7 @@
 #include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "real_replica.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keel::test {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "clusters.hpp"
 #include "core/wire/checksum.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keel::test {
 namespace {

@@ -3,7 +3,7 @@
 #include <tuple>
 
 #include "clusters.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keel::test {
 namespace {

@@ -4,7 +4,7 @@
 #include "clusters.hpp"
 #include "golden_data.hpp"
 #include "released_data.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 
 namespace keel::test {
 namespace {

@@ -9,10 +9,10 @@
 
 #include "keel/replica.hpp"
 #include "reserved_port.hpp"
+#include "server/admin/admin_client.hpp"
 #include "server/admin/http_server.hpp"
 #include "server/ports/connection_watch.hpp"
 #include "server/ports/event_record.hpp"
-#include "server/replica/admin_client.hpp"
 #include "small_files.hpp"
 #include "temporary_directory.hpp"
 #include "test_executor.hpp"

@@ -6,7 +6,7 @@
 #include "keel/client.hpp"
 #include "keel/replica.hpp"
 #include "reserved_port.hpp"
-#include "server/replica/admin_client.hpp"
+#include "server/admin/admin_client.hpp"
 #include "small_files.hpp"
 #include "temporary_directory.hpp"
 
