@@ -68,6 +68,7 @@ TEST(SnapshotSpeed, FollowerUnderLoadNeedsOnlyOneSnapshot) {
   leave_node_3_behind(world, 3);
   world.network().set_link(1, 3, {.min_latency = 150ms, .max_latency = 150ms});
   world.restart(3);
+  world.run_until(Messages::of<SnapshotRequest>(), Moment::delivered);  // an offer alone holds no log
   const auto lag = [&] { return world.raft(1).commit() - world.raft(3).commit(); };
   for (int i = 0; i < 600 && (i == 0 || lag() > 5); ++i) {
     ASSERT_TRUE(world.submit("x=" + std::string(5'000, '.')).ok());

@@ -29,13 +29,18 @@ Pressure SpaceLedger::pressure() const {
 
 // Each arriving byte is stored twice, and as much again must stay free for the groups' further writes. But a full host
 // can free an outdated state only by replacing it, so that may use the space for moves.
+//
+// A load that pauses keeps its snapshot and its files, and may then never get the space to end. It cannot use the free
+// segments that the log has allocated, and the floor of snapshots covers only half of those. A small snapshot need not
+// leave the other half, because refusing it would free nothing.
 bool SpaceLedger::admit(const Arrival& arrival, Reservation& files) const {
   const auto fits_into = [&](std::uint64_t room, std::uint64_t copies) {
     room += std::min(arrival.stored, ~room);
     return arrival.bytes <= room / copies && files.try_set(arrival.bytes, (room - (copies * arrival.bytes)) / 2);
   };
   if (fits_into(room_for(SpaceUse::command), 4)) return true;
-  return arrival.replaces_state && fits_into(above(room_for(SpaceUse::snapshot), segments_to_load * segment_), 2);
+  const std::uint64_t kept = (segments_to_load * segment_) + std::min(arrival.bytes, segment_ * 3 / 2);
+  return arrival.replaces_state && fits_into(above(room_for(SpaceUse::snapshot), kept), 2);
 }
 
 std::uint64_t SpaceLedger::mark_of(SpaceUse use) const {

@@ -141,6 +141,16 @@ TEST_F(SpaceLedgerTest, AReservationCountsUntilItIsDestroyed) {
   EXPECT_EQ(ledger.room_for(SpaceUse::snapshot), 180 * mib);
 }
 
+TEST_F(SpaceLedgerTest, AdmitsALargeStateOnlyIfItsLoadCanEndBesideTheSegmentsThatTheLogHasAllocated) {
+  constexpr std::uint64_t state = 128;
+  constexpr std::uint64_t needed = (2 * state) + ((4 + 3) * segment / mib);
+  for (const std::uint64_t free : {needed - 1, needed}) {
+    SpaceLedger& ledger = with_free(free);
+    SpaceLedger::Reservation files = ledger.reserve_machine_files();
+    EXPECT_EQ(ledger.admit({.bytes = state * mib, .replaces_state = true}, files), free == needed);
+  }
+}
+
 TEST_F(SpaceLedgerTest, AdmitsAnArrivalOnlyBesideTheOthers) {
   struct Row {
     std::uint64_t others, bytes, stored;
@@ -148,8 +158,8 @@ TEST_F(SpaceLedgerTest, AdmitsAnArrivalOnlyBesideTheOthers) {
   };
   SpaceLedger& ledger = with_free(528);
   for (const Row& row : {Row{0, 100, 0, false, true}, Row{0, 101, 0, false, false}, Row{0, 101, 4, false, true},
-                         Row{100, 50, 0, false, true}, Row{101, 50, 0, false, false}, Row{0, 176, 0, true, true},
-                         Row{1, 176, 0, true, false}}) {
+                         Row{100, 50, 0, false, true}, Row{101, 50, 0, false, false}, Row{0, 152, 0, true, true},
+                         Row{1, 152, 0, true, false}}) {
     SpaceLedger::Reservation others = ledger.reserve_machine_files();
     others.set(row.others * mib);
     SpaceLedger::Reservation own = ledger.reserve_machine_files();
