@@ -163,7 +163,8 @@ void Identity::meet(const PeerMessage& message, const Route* route) {
   if (first) meeting_.insert(from);
   // The peer soon reports that it is ready. But this node has dropped its replies so far, and may step down for lack of a
   // majority before the next regular heartbeat is answered.
-  if (!first && !raft.is_asleep()) node.feed([this] { node.raft().expire(Timer::heartbeat); });
+  if (!first && node.policy().greets_restarted_peers && !raft.is_asleep())
+    node.feed([this] { node.raft().expire(Timer::heartbeat); });
   metadata.write([this, message] {
     meeting_.erase(message.from);
     answer(message, nullptr);

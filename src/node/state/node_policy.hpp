@@ -28,6 +28,9 @@ struct NodePolicy {
   // A learner counts as fit once it has caught up. A host's move removes the old replica then, so there the machine must
   // also have applied all that came before it joined.
   bool trusts_new_learners;
+  // A leader sends a heartbeat as soon as it has met a restarted peer. The early answer could put a host's group to sleep
+  // before that peer serves.
+  bool greets_restarted_peers;
 };
 
 [[nodiscard]] inline NodePolicy policy_of(const NodeOptions& options) {
@@ -40,7 +43,8 @@ struct NodePolicy {
           .repeats_comparisons = is_alone,
           .guards_state_on_disk = is_alone,
           .refuses_idle_options = is_alone,
-          .trusts_new_learners = is_alone};
+          .trusts_new_learners = is_alone,
+          .greets_restarted_peers = is_alone};
 }
 
 }  // namespace keel

@@ -15,7 +15,9 @@ class PlannerTest : public testing::Test {
   // One host for each letter, which is its zone; '-' is none.
   void add_hosts(std::string_view zones) {
     for (const char zone : zones)
-      sites_.push_back({.id = NodeId(sites_.size() + 1), .zone = zone == '-' ? "" : std::string(1, zone)});
+      sites_.push_back({.id = NodeId(sites_.size() + 1),
+                        .zone = zone == '-' ? "" : std::string(1, zone),
+                        .disk = DiskLoad({.usable = 1u << 30, .steady_usable = 1u << 30, .room = 1u << 30})});
   }
   Listing& add_group(const std::vector<std::uint64_t>& voters) {
     const GroupId id(catalogue_.groups.size() + 1);

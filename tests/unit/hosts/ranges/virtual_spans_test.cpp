@@ -104,9 +104,9 @@ TEST_P(SpanReads, ShowAuthorizeTheQueryAndRefuseAMalformedSpan) {
   }
 }
 
-TEST(SpanAnswers, OfAnOldOrConfusedHostAreErrors) {
+TEST(SpanAnswers, OfAConfusedHostAreErrors) {
   const client::SpanQuestion question{{"b", "m"}};
-  EXPECT_EQ(client::range_answer_of(question, client::Answer{.body = "plain"}).error().code, ErrorCode::wrong_version);
+  EXPECT_EQ(client::range_answer_of(question, client::Answer{.body = "plain"}).error().code, ErrorCode::corrupt);
   for (const KeyRange& keys : {KeyRange{"a", "c"}, {"c", "d"}, {"b", "b"}, {"b", ""}}) {
     const client::Answer answer{.position = client::extended_answer,
                                 .body = client::encode_body(client::SpanAnswer{keys, ""})};
