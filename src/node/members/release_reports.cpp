@@ -14,7 +14,8 @@
 namespace keel {
 namespace {
 
-// A leader whose state machine records no results never answers.
+// A leader whose state machine records no results never answers. A follower whose state is not current asks without end,
+// because it cannot reload that state without an answer.
 constexpr int most_repeats_of_report = 20;
 
 constexpr std::uint32_t is_answer = 1;
@@ -75,7 +76,7 @@ void ReleaseReports::report(const std::optional<MemberRelease>& own) {
     due_ = now;
   }
   const bool is_current = own->rank == StateRank::current;
-  if (repeats_left_ == 0 && (!answer_ || (answer_->decides && is_current))) return due_.reset();
+  if (repeats_left_ == 0 && is_current && (!answer_ || answer_->decides)) return due_.reset();
   if (now < due_.value_or(now)) return;
   due_ = now + raft.options().heartbeat_interval;
   messenger.send(raft.leader(), message_of(as_age(*own)));

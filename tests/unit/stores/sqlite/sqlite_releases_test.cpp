@@ -96,6 +96,17 @@ TEST_F(SqliteReleases, ABadReleaseThatIsKilledBeforeItNoticesLeavesNoWrongRead) 
   EXPECT_EQ(read(3), "98 102 100");
 }
 
+TEST_F(SqliteReleases, ADatabaseThatDiffersIsReplacedAlthoughItsFirstReportsAreLost) {
+  run(3, Release::typo);
+  wait(5s);
+  ASSERT_NO_FATAL_FAILURE(differ_unnoticed());
+  lose(ResultReport::Kind::age, 10s);
+  run(3, Release::first);
+  wait(20s);
+  EXPECT_EQ(status(3).readiness, Readiness::ready);
+  EXPECT_EQ(balances(3), "98 102 100");
+}
+
 TEST_F(SqliteReleases, ABadReleaseYieldsAfterARollingRestartOfTheOthers) {
   run(3, Release::typo);
   wait(5s);
