@@ -105,6 +105,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto again = keel::Standing::parse(standing->json());
     check(again && again->json() == standing->json());
   }
-  keel::fuzz::was_accepted = check_copies(request) || offer || standing;
+  keel::fuzz::was_accepted = check_copies(request) || offer || invitation || standing;
   return 0;
 }
