@@ -1,6 +1,5 @@
 #pragma once
 
-#include <concepts>
 #include <cstdint>
 
 namespace keel {
@@ -13,9 +12,6 @@ struct Seed {
 
   std::uint64_t drawn;
   bool operator==(const Seed&) const = default;
-  // For options that take a plain number, such as WriteAheadLogOptions::salt_seed.
-  constexpr operator std::uint64_t() const { return drawn; }
-  constexpr bool operator==(std::integral auto number) const { return drawn == static_cast<std::uint64_t>(number); }
 };
 
 }  // namespace keel
