@@ -28,9 +28,7 @@ static int execute(void* sum, const keel_command* command, keel_buffer* reply) {
   return save(sum, reply);
 }
 
-static int query(void* sum, uint64_t /*index*/, int64_t /*time_ms*/, keel_buffer* answer) {
-  return save(sum, answer);
-}
+static int query(void* sum, uint64_t /*index*/, int64_t /*time_ms*/, keel_buffer* answer) { return save(sum, answer); }
 
 int main(int argc, char** argv) {
   if (argc != 3) return fputs("usage: counter ID DIRECTORY\n", stderr), 2;

@@ -25,6 +25,9 @@ void append(World& world, NodeArg leader, int commands, std::initializer_list<No
 // All running nodes forget the last leader, and `leader` wins the election. No node has received entries from it yet.
 void win(World& world, NodeArg leader) {
   world.network().clear_rules();
+  // The last leader must not reach the nodes that restart before it.
+  world.drop(appends());
+  world.drop(heartbeats());
   for (const NodeId id : world.running())
     power_cut(world, {id});
   reach_only(world, leader, {});

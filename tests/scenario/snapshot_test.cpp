@@ -318,10 +318,10 @@ TEST_P(SnapshotDisks, CommandInsideReceivedSnapshotIsNotReportedDiscarded) {
   world.run_until(is_held(Messages::of<SnapshotRequest>(), 1));
   const SubmittedCommand command = world.submit_async(3, "x=last");
   world.run_until(command.is_applied(1));
-  const std::size_t saved = world.events_of<SnapshotSaved>(1).size();
+  const Index applied = world.raft(1).last_applied();
   world.node(1).take_snapshot([](const Result<Index>&) {});
-  world.run_until(Condition("the leader has saved a snapshot",
-                            [&](const sim::World&) { return world.events_of<SnapshotSaved>(1).size() > saved; }));
+  world.run_until(Condition("the leader has saved a snapshot with the command",
+                            [&](const sim::World&) { return world.node(1).status().snapshot >= applied; }));
 
   world.release();
   world.elect(2);

@@ -304,11 +304,12 @@ TEST(Identity, ALeaderCountsARestartedFollowerAsSoonAsItHasMetIt) {
   TestCluster cluster(2);
   cluster.elect(1);
   cluster.crash(2);
-  const auto command = cluster.submit(1, "x");
-  cluster.run();
+  const RaftOptions options = cluster.node(1).raft().options();
+  cluster.executor.advance(options.election_timeout - (options.heartbeat_interval / 2));
   cluster.start(2);
-  cluster.run();  // no time passes, so no regular heartbeat is sent
-  EXPECT_TRUE(command->ok()) << command->text();
+  cluster.run();
+  cluster.executor.advance(options.heartbeat_interval);
+  EXPECT_EQ(cluster.observer(1).count("SteppedDown"), 0u);
 }
 
 // The notes do not go back to the start that the others remember. This does not prove an older copy, so the directory
@@ -430,9 +431,9 @@ TEST(Identity, LostEntriesOutlastARestart) {
   FakeLog::Contents contents = cluster.log(2).copy();
   contents.entries.pop_back();
   cluster.log(2).restore(contents);
+  cluster.network.lose = [](const PeerMessage& m) { return is<AppendRequest>(m) || is<AppendReply>(m); };
   cluster.start(2);
   cluster.run();
-  cluster.network.lose = [](const PeerMessage& m) { return is<AppendRequest>(m) || is<AppendReply>(m); };
   cluster.node(1).expire(Timer::heartbeat);
   cluster.run();
   EXPECT_EQ(cluster.observer(2).count("EntriesLost"), 1u);
