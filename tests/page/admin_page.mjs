@@ -169,7 +169,7 @@ const tests = {
       return (await statusOf(nodes[0])).members.length === 3;
     });
     await watch(removed);
-    await untilShown({'#writes.bad strong': /^This node was removed$/, '#node': /removed$/, '#state': /^this node was removed/});
+    await untilShown({'#writes.bad strong': /^This node was removed$/, '#node': /removed$/, '#state': /^(this node|node 4) was removed/});
     await save('admin-removed');
     kill(removed);
   },

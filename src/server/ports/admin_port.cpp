@@ -319,8 +319,15 @@ void Admin::watch_connections() {
   });
 }
 
+// A node may get the entry that removes it, and never hear that the entry is committed. It then helps no majority either.
+bool Admin::is_held_out() const {
+  const Raft& raft = node_.raft();
+  return raft.leader() == nobody && keel::is_held_out(*raft.configurations().current(), raft.options().id) &&
+         !node_.status().is_joining;
+}
+
 bool Admin::was_removed() const {
-  return node_.raft().was_removed() || (parts_.events.has_left_cluster() && !node_.raft().is_member());
+  return node_.raft().was_removed() || is_held_out() || (parts_.events.has_left_cluster() && !node_.raft().is_member());
 }
 
 // Why clients should not be sent to this node; empty if the node is ready.
@@ -330,7 +337,7 @@ std::string Admin::why_not_ready(const NodeStatus& status) const {
   if (!status.not_ready) return parts_.groups == nullptr ? "" : parts_.groups->why_not_ready();
   if (parts_.seeker != nullptr && !parts_.seeker->summary().empty()) return parts_.seeker->summary();
   const Raft& raft = node_.raft();
-  if (raft.leader() == nobody && !status.is_joining && is_held_out(*status.members, raft.options().id))
+  if (is_held_out())
     return why_held_out(raft.options().id) + ", and restart it with a member's admin port to join through";
   if (was_removed()) return "this node was removed, and is not a member any more";
   if (raft.leader() == nobody && !raft.is_member() && !raft.lacks_entries())

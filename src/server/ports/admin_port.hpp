@@ -87,6 +87,7 @@ class Admin {
   void backup_part(const AdminRequest& request, Answer answer);
 
   void watch_connections();
+  [[nodiscard]] bool is_held_out() const;
   [[nodiscard]] bool was_removed() const;
   [[nodiscard]] std::string why_not_ready(const NodeStatus& status) const;
   [[nodiscard]] NodeView view();

@@ -51,6 +51,15 @@ TEST_P(HeldRemoval, KeepsTheServerOutWithItsDataUntilItIsTakenBack) {
   EXPECT_TRUE(becomes_whole_with_restarts() && has(4, 7));
 }
 
+TEST_P(HeldRemoval, ShowsOnAServerThatHasTheEntryAndNoWordOfItsCommit) {
+  ASSERT_TRUE(remove_and_hold(4, a_follower()));
+  ASSERT_TRUE(run_until([&] { return !at(4).node().raft().cluster().is_member(NodeId(4)); }));
+  for (const std::uint64_t id : {1, 2, 3, 4})
+    kill(id);
+  ASSERT_TRUE(start({4}));
+  EXPECT_THAT(ask(4, "/status"), HasSubstr(R"("removed":true)"));
+}
+
 TEST_P(HeldRemoval, OutlastsSnapshotsRestartsAndAnEmptyVolume) {
   lose_volume(4);
   ASSERT_TRUE(remove_and_hold(4));
