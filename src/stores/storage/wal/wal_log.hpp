@@ -65,6 +65,8 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   void pump();
   void plan(const WriteGroup& group, const Segment* segment);
   void plan_entries(const std::vector<Entry>& entries);
+  // Without parity there is no trailer, and this returns its argument.
+  [[nodiscard]] std::uint64_t end_of_trailer(std::uint64_t records_end) const;
   [[nodiscard]] std::uint64_t size_with_record(const Segment& segment) const;
   void rotate(const WriteGroup& group);
   void seal();

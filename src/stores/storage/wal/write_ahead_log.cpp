@@ -7,6 +7,7 @@
 
 #include "core/base/assert.hpp"
 #include "core/base/try.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/log_base.hpp"
 #include "stores/storage/peer_files.hpp"
@@ -270,10 +271,13 @@ void WriteAheadLog::Log::plan_entries(const std::vector<Entry>& entries) {
   }
 }
 
+std::uint64_t WriteAheadLog::Log::end_of_trailer(std::uint64_t records_end) const {
+  return parity_ == nullptr ? records_end : trailer_offset(records_end) + trailer_bytes;
+}
+
 // The size that the segment must have for the record that `plan` has prepared.
 std::uint64_t WriteAheadLog::Log::size_with_record(const Segment& segment) const {
-  const std::uint64_t end = segment.records_end + head_.size();
-  return (parity_ == nullptr ? end : trailer_offset(end) + trailer_bytes) + segment.footer_bytes_with(head_);
+  return end_of_trailer(segment.records_end + head_.size()) + segment.footer_bytes_with(head_);
 }
 
 // Switches to the next segment, once it is ready and the current one has its footer.
@@ -291,10 +295,17 @@ void WriteAheadLog::Log::rotate(const WriteGroup& group) {
   pump();
 }
 
+// A write that begins inside a block makes the disk read that block, which may have gone bad in a recycled file. So the
+// footer begins with zeros if nothing in its first block is needed. Otherwise that block was written or read lately.
 void WriteAheadLog::Log::seal() {
-  const Payload footer = Payload::copy_of(encode(state_.footer_of(*active())));
-  const std::uint64_t offset = active()->header.size - footer.size();
-  KEEL_ASSERT(offset >= active()->records_end, "each segment keeps space for its footer");
+  const Segment& segment = *active();
+  std::vector<std::byte> bytes = encode(state_.footer_of(segment));
+  std::uint64_t offset = segment.header.size - bytes.size();
+  KEEL_ASSERT(offset >= segment.records_end, "each segment keeps space for its footer");
+  const std::uint64_t block = offset / bad_sector_bytes * bad_sector_bytes;
+  if (block >= end_of_trailer(segment.records_end) && segment.prints == nullptr && !segment.torn_tail)
+    bytes.insert(bytes.begin(), std::exchange(offset, block) - block, std::byte());
+  const Payload footer = Payload::copy_of(bytes);
   busy_ = true;
   disk_.write_sync(*active()->file, offset, {{footer.bytes(), footer}}, guarded([](Log& log, Result<void> written) {
     log.busy_ = false;

@@ -129,6 +129,16 @@ TEST_F(LogWithBadSector, AfterItsEndHasNoTornWriteAndTakesItsFooter) {
     ASSERT_TRUE(life.write(large(index))) << index;
 }
 
+TEST_F(LogWithBadSector, TakesItsFooterIfTheLastBlockGoesBadWhileItRuns) {
+  WalLife life(media_, segment_bytes);
+  ASSERT_TRUE(life.open() && life.write(large(5)));
+  for (const std::string& name : media_.files()) {
+    if (segment_sequence(name)) media_.set_unreadable(name, media_.size(name) - 1);
+  }
+  for (std::uint64_t index = 6; index < 16; ++index)
+    ASSERT_TRUE(life.write(large(index))) << index;
+}
+
 TEST_F(LogWithBadSector, ReportsNoDamageIfTheWholeDiskFails) {
   {
     WalLife life(media_, segment_bytes);
