@@ -17,9 +17,6 @@ struct LevelGain {
 
 // Add a row for everything that waits for the newest level, here and in docs/guide/upgrades.md.
 constexpr std::array level_gains{
-    LevelGain{2, "the configuration records each member's directory, so a node with a new disk joins safely; users"},
-    LevelGain{3, "clients tell a restored cluster from its source; recipes; ranges and placement"},
-    LevelGain{4, "the cluster records results and schemas, so a new release of your program cannot change the past"},
     LevelGain{5, "the configuration records the gate, so a member without it does not start"},
     LevelGain{5, "members call the first members' ports for peers, so that empty ones found no second cluster"},
 };
@@ -28,7 +25,7 @@ static_assert(level_gains.back().level == keel::newest_format, "say what the new
 }  // namespace
 
 std::vector<std::string> advice_on_format_level(std::uint64_t level) {
-  if (level >= keel::newest_format) return {};
+  if (level < keel::oldest_served_format || level >= keel::newest_format) return {};  // the leader raises a lower one
   std::vector lines{fmt::format("format level {} of {}; the cluster still lacks:", level, keel::newest_format)};
   for (const LevelGain& gain : level_gains) {
     if (gain.level > level) lines.push_back(fmt::format("  level {}: {}", gain.level, gain.text));

@@ -77,7 +77,7 @@ keel::Result<std::uint64_t> id_of_node(const std::string& node, const AdminNodes
 }
 
 // Scripts read the standard output. `before` is from before the removal, and may be from a node that lags.
-void explain_removal(std::uint64_t id, bool holds, const AdminAnswer& answer, const keel::NodeReport& before) {
+void explain_removal(std::uint64_t id, const AdminAnswer& answer, const keel::NodeReport& before) {
   std::vector<std::uint64_t> others;
   for (const keel::MemberReport& each : before.members) {
     if (each.id != id) others.push_back(each.id);
@@ -86,14 +86,7 @@ void explain_removal(std::uint64_t id, bool holds, const AdminAnswer& answer, co
   std::fflush(stdout);
   if (!was_member)
     fmt::print(stderr, "keelctl: node {} is not a member; the members are {}\n", id, fmt::join(others, ", "));
-  if (holds) {
-    fmt::print(stderr, "keelctl: node {0} is held out: it cannot join until you run 'keelctl admit {0}'\n", id);
-  } else if (was_member) {
-    fmt::print(stderr,
-               "keelctl: a removal does not hold at format level 1, so node {} may join again. Raise the level, and "
-               "repeat this command\n",
-               id);
-  }
+  fmt::print(stderr, "keelctl: node {0} is held out: it cannot join until you run 'keelctl admit {0}'\n", id);
 }
 
 // Returns when the changes are in force. A role for an unknown id is refused, because it would add a member without an
@@ -119,11 +112,10 @@ int change(const MembersFlags& asked, const std::string& wanted) {
     return say_done(nodes->ask(*member, "/members", JsonObject().add("changes", changes).text()), flags, changes);
   const auto before = nodes->report(*member);
   // The hold is spelled out, because a node of release 0.6 does not add it.
-  const bool holds = asked.hold || (before && before->format_level >= keel::format_with_directories);
-  const std::string request = holds ? fmt::format("{} none hold", *id) : changes;
+  const std::string request = fmt::format("{} none hold", *id);
   const AdminAnswer answer = nodes->ask(*member, "/members", JsonObject().add("changes", request).text());
   const int status = say_done(answer, flags, changes);
-  if (status == 0 && before) explain_removal(*id, holds, answer, *before);
+  if (status == 0 && before) explain_removal(*id, answer, *before);
   return status;
 }
 
@@ -167,8 +159,7 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
   members->callback([asked, &chosen] { chosen = [asked] { return show(*asked); }; });
   const auto remove = add_command(app, chosen, "remove", "Remove a node, dead or alive, or cancel its join",
                                   [](const MembersFlags& of) { return std::string(of.hold ? "none hold" : "none"); });
-  remove.app.add_flag("--hold,--permanent", remove.flags->hold,
-                      "Fail at format level 1, where a removal does not hold");
+  remove.app.add_flag("--hold,--permanent", remove.flags->hold, "The same as without it: every removal holds");
   remove.app.footer(
       "The id stays out until keelctl admit, even if its server restarts.\n"
       "This revokes all certificates issued for the id so far, even if it is no member.\n"

@@ -25,8 +25,7 @@ class ConsumerCore;
 struct FollowOptions {
   // With a name, all members keep the commands that this consumer still needs, also while it is away, up to
   // NodeOptions::max_held_log_bytes. That begins with its first call and ends with `Consumer::release`. At most 64
-  // letters, digits and `-_.:/`; a cluster has at most 64 names. Needs format level 2, and for a Client a role that may
-  // write.
+  // letters, digits and `-_.:/`; a cluster has at most 64 names. A Client needs a role that may write.
   std::string name = {};
   // How long `next` waits for a new command before it returns an empty batch. May be 0.
   Duration wait = std::chrono::seconds(10);
@@ -112,7 +111,7 @@ class Consumer {
   // - `wrong_cluster`: the replica has an older history than FollowOptions::history. A Client tries others.
   // - `stopping`: the consumer, its replica or its client is closed.
   // - `failed`: the replica has failed, was removed, or its state differs. A Client tries others.
-  // - `wrong_version`: the server is too old, or a name is used at format level 1.
+  // - `wrong_version`: the server is too old.
   // - `denied`, `invalid`: as for Client::read. `too_large`: the cluster has too many names.
   // - `no_leader`, `timed_out`, `overloaded`, `corrupt`, `io`: try again.
   [[nodiscard]] std::future<Result<FollowedBatch>> next();

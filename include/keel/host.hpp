@@ -209,7 +209,7 @@ class Host {
   [[nodiscard]] std::future<Result<void>> move_group(std::uint64_t id, GroupMove move,
                                                      CallOptions options = management_call);
   // Deletes the group and its data on all hosts; on those that are down, when they return. Errors: `not_found` (there
-  // never was such a group), `conflict` (it is the child of a split in progress, or below format level 3 the parent).
+  // never was such a group), `conflict` (it is the child of a split in progress).
   // Removing the parent of such a split removes the child too. Like a move away from this host, the call also waits
   // until this host's machine is destroyed, unless HostOptions::max_machine_hang has a limit.
   [[nodiscard]] std::future<Result<void>> remove_group(std::uint64_t id, CallOptions options = management_call);

@@ -11,7 +11,7 @@
 //   that you begin later through the same Recipes object, or a later read of the same object.
 // - `stopping`: the call was stopped, or the Recipes object, its replica or its client is closed.
 // - `failed` also ends the calls of a replica that has failed, or was removed from its cluster.
-// - `wrong_version`: the cluster is below format level 3. `denied`: as for a Client.
+// - `denied`: as for a Client.
 #pragma once
 
 #include <chrono>

@@ -1,7 +1,7 @@
 """The names that a replica's log and snapshots may contain, kept in its directory.
 
 A command with an unknown name in it gets an error reply. So after a renaming, a restart would silently drop the
-commands in the log that were acknowledged. Once the cluster has recorded a schema, which needs format level 4, that
+commands in the log that were acknowledged. Once the cluster has recorded a schema, that
 decides instead, because it knows which names were used. The file then serves only for a warning.
 """
 import enum

@@ -56,10 +56,10 @@ struct HostParts {
   DiskWatch disk_watch{log, options.heartbeat_interval};
   Loops loops{common, executor, executors, random.next()};
   ReplicaReconciler reconciler{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random,
-                                options, common.format, moved_on, common.ranges, platform.worker_kind(),
+                                options, moved_on, common.ranges, platform.worker_kind(),
                                 std::bind_front(log_line, LogLevel::warn)}};
   const HostView view{executor,   options, catalogue, catalogue_calls, catalogue_replica.node().raft(),
-                      reconciler, links,   loops,     common.format};
+                      reconciler, links,   loops};
   ChangeDriver driver{{view, common.ranges, moved_on, log}};
   Management management{view};
   RemovalWatch removals{{view, links, reconciler, std::bind_front(log_line, LogLevel::warn)}};
@@ -68,7 +68,7 @@ struct HostParts {
   NameKeeper names{{view, reporter}};
   RangeMerger merger{{view, management, names, log_line}};
   Imports imports{view, platform.worker_kind(), management, reconciler};
-  HostVersions versions{{executor, options, catalogue, catalogue_calls, reconciler, links, loops, common.format}};
+  HostVersions versions{{executor, options, catalogue, catalogue_calls, reconciler, links, loops}};
   LogBackups log_backups{options, log, reconciler, loops};
   Uploads uploads{{view, management, placer, reporter, imports, random}};
   Recoveries recoveries{{view, management, placer, reporter, imports, log_backups, log, log_line}};

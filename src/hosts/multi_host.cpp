@@ -194,7 +194,7 @@ void MultiHost::tick() {
   log_->ledger().check_invariants();
   watch_space();
   report_damage();
-  if (format_.level() >= format_with_host_facts) links_.clock().tick(core_.group().node().raft(), links_.run());
+  links_.clock().tick(core_.group().node().raft(), links_.run());
   mark_->tick(parts_->reconciler.log_id());
   parts_->loops.set_early_elections(!parts_->removals.awaits_answers());
   parts_->disk_watch.tick();

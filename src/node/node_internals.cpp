@@ -60,10 +60,7 @@ std::uint32_t NodeInternals::starts_of(Node& node) { return node.impl_->jobs().m
 
 Newcomer& NodeInternals::newcomer_of(Node& node) { return node.impl_->jobs().newcomer; }
 
-std::uint64_t NodeInternals::founding_of(Node& node) {
-  const Jobs& jobs = node.impl_->jobs();
-  return jobs.founding.is_in_progress() ? 0 : jobs.metadata.notes().founding;
-}
+std::uint64_t NodeInternals::founding_of(Node& node) { return node.impl_->jobs().founding.number(); }
 
 Duration NodeInternals::own_election_timeout(Node& node) {
   return node.impl_->jobs().node.options().raft.election_timeout;

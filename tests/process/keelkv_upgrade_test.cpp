@@ -68,7 +68,7 @@ TEST_F(KeelkvUpgrade, ContinuesAClusterOfTheFirstRelease) {
   ASSERT_NO_FATAL_FAILURE(start_and_expect_answers());
   expect_answers(0, "rule-answers", "rule-queries");
 
-  ASSERT_TRUE(keelctl_says({"settings", "--admin", admin(0), "format_level=2"}, 0, ""));
+  EXPECT_THAT(run({KEEL_APP_KEELCTL, "settings", "--admin", admin(0)}).out, testing::ContainsRegex("format_level +4 "));
   for (const std::size_t node : {0, 1})
     ASSERT_EQ(cluster_.client(node)->call({"SAVE"}).value().text, "OK");
   EXPECT_TRUE(
@@ -80,20 +80,8 @@ TEST_F(KeelkvUpgrade, ContinuesAClusterOfTheFirstRelease) {
   expect_answers(2);
 }
 
-// Release 0.3 has version 1 of the state machine, and does not start in a cluster with a later one.
-TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesANewCommand) {
-  unpack_golden("0.3.0", "keelkv", file(""));
-  ASSERT_NO_FATAL_FAILURE(start_and_expect_answers());
-  const auto follower = cluster_.client((cluster_.await_leader().value() + 1) % 3);
-  ASSERT_TRUE(keelctl_says({"verify", "--admin", admin(0)}, 0, ""));  // so all members have reported
-  EXPECT_EQ(follower->call({"SET", "new", "1"}).value().text, "OK");
-  EXPECT_THAT(follower->call({"INFO"}).value().text, testing::HasSubstr("state_version:1\r"));
-  EXPECT_EQ(follower->call({"EVAL", "return redis.call('GET', 'new')", "0"}).value().text, "1");
-  EXPECT_THAT(follower->call({"INFO"}).value().text, testing::Not(testing::HasSubstr("state_version:1\r")));
-}
-
 // Release 0.4 has version 3, and only database 0.
-TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesAnotherDatabase) {
+TEST_F(KeelkvUpgrade, GivesAnOldClusterMoreDatabases) {
   unpack_golden("0.4.0", "keelkv", file(""));
   ASSERT_NO_FATAL_FAILURE(start_and_expect_answers());
   const std::size_t node = (cluster_.await_leader().value() + 1) % 3;
@@ -101,7 +89,6 @@ TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesAnotherDatabase) {
   ASSERT_TRUE(keelctl_says({"verify", "--admin", admin(0)}, 0, ""));  // so all members have reported
   EXPECT_EQ(follower->call({"SET", "new", "zero"}).value().text, "OK");
   EXPECT_EQ(follower->call({"SELECT", "1"}).value().text, "OK");
-  EXPECT_THAT(follower->call({"INFO"}).value().text, testing::HasSubstr("state_version:3\r"));
   EXPECT_EQ(follower->call({"SET", "new", "one"}).value().text, "OK");
   EXPECT_EQ(follower->call({"SAVE"}).value().text, "OK");
 

@@ -53,9 +53,7 @@ class KvMachine final : public StateMachine {
   // cannot be skipped, because other nodes may have applied it.
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Index applied() override { return applied_; }
-  keel::MachineTraits machine_traits() override {
-    return {.parts = {.version_rises_on_use = true}, .needs_order = true};
-  }
+  keel::MachineTraits machine_traits() override { return {.needs_order = true}; }
   // A slow script, or a batch of them, is not a machine that hangs.
   [[nodiscard]] std::uint64_t steps_finished() const override {
     return commands_applied_ + further_writes_ + breaks_.taken();

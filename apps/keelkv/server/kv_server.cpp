@@ -260,8 +260,7 @@ bool KvServer::has_machine_version(std::uint32_t version) {
   return machine_version_ >= version;
 }
 
-// Asking for the status takes longer than a short script, and below format level 4 the version may stay low for
-// months.
+// Asking for the status takes longer than a short script.
 bool KvServer::allows_long_scripts() {
   return machine_.known_version() >= first_version_with_long_scripts ||
          (replica_.format_level() >= format_with_schemas && has_machine_version(first_version_with_long_scripts));

@@ -30,6 +30,8 @@ struct InternalOptions {
   std::function<std::string()> why_unreachable = {};
   // If set, commands are applied one at a time, and this is called before each, to find NodeOptions::skip_entry.
   std::function<void(Index)> before_command = {};
+  // Unless it is asked to, the node founds no cluster above this format level, and raises none above it.
+  std::uint16_t max_automatic_format = keel::newest_format;
   // The newest format that the node reads. If a newer one is in use, the node fails, or does not start. Only tests change
   // this, to play another release of Keel.
   std::uint16_t newest_format = keel::newest_format;

@@ -175,9 +175,9 @@ struct NodeOptions {
   // than ten seconds ahead of most voters' clocks, it is set back to theirs. Enable this only for the repair, because
   // state machines may rely on a time that never goes back.
   bool let_time_go_back = false;
-  // Makes it safe to call `bootstrap` whenever the log is empty. If this is set, a new cluster records its members'
-  // directories at once (format level 2); otherwise with its first change of the configuration. A node asks no other
-  // server. With `join_or_found` it only listens for an earlier cluster before it campaigns, and with `new_cluster` it
+  // Makes it safe to call `bootstrap` whenever the log is empty. If this is set, a leader accepts commands only once
+  // its cluster has at least format level 4; otherwise the level is 1 until the first change of the configuration. A node
+  // asks no other server. With `join_or_found` it only listens for an earlier cluster before it campaigns, and with `new_cluster` it
   // campaigns at once. So a majority of empty logs can found a second cluster, unless they start as `existing`.
   std::optional<Start> start = {};
   // While this node leads, the members compare their states this often, if the log has grown. Less often if that would
@@ -196,9 +196,6 @@ struct NodeOptions {
   // hands its leadership over. Set this above the time of your slowest batch of commands. 0: no limit.
   Duration max_machine_stall = std::chrono::seconds(10);
 
-  // A new cluster whose first leader is this node gets at most this format level, so that older versions can still run
-  // in it.
-  std::uint16_t founding_format = keel::newest_format;
   // Lets this release change the results of stored entries up to this one (MachineTraits::records_results). For a
   // Replica, the environment variable KEEL_ACCEPT_RESULTS sets it.
   Index accept_results_up_to = {};

@@ -23,9 +23,6 @@ struct MachineParts {
   bool has_sessions_twice = false;
   const RecipeReporter* recipes = nullptr;
   bool is_range = false;
-  // The release before cannot start once the cluster has the machine's new version. So below format level 4, the
-  // version rises only when a command needs it.
-  bool version_rises_on_use = false;
   DurableMachine* durable = nullptr;   // the outermost machine of that class
   bool drops_values = false;           // `durable` is a ThreadedMachine around a machine that stores no values
   DurableMachine* database = nullptr;  // a DatabaseStore

@@ -89,6 +89,9 @@ struct ClusterChange {
 // The newest format that this version of Keel can read. Level 4 is final, because release 0.6 must read all that a
 // cluster of that level writes. New bytes on disk or on the wire must wait for level 5.
 inline constexpr std::uint16_t newest_format = 5;
+// A leader with NodeOptions::start raises its cluster to this format level before it accepts a command. Every release
+// that may run beside this one reads it.
+inline constexpr std::uint16_t oldest_served_format = 4;
 // From this format level on, configurations record each member's directory and the joins that are in progress.
 inline constexpr std::uint16_t format_with_directories = 2;
 // From this format level on, configurations record the cluster's history.

@@ -18,7 +18,7 @@ struct RecipeBounds {
   static constexpr std::size_t name_bytes = 1u << 10;     // of a name, a key or a prefix
   static constexpr std::size_t value_bytes = 256u << 10;  // of a value or a job's payload
   static constexpr std::size_t lock_value_bytes = 4u << 10;
-  // Of all maps, of all queues, and of all counters; below format level 4, of the three together. An item counts with
+  // Of all maps, of all queues, and of all counters. An item counts with
   // its value, twice its name and key, and `item_bytes`.
   static constexpr std::uint64_t state_bytes = 128u << 20;
   // Beyond `state_bytes`, an object may still grow while it is smaller than what is left of this.

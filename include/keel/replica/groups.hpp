@@ -45,7 +45,7 @@ class Splittable {
   // state and `child` alone. The source must own its bytes. An error refuses the split, and must leave the state as it
   // was; the caller gets it. If the machines disagree, the result of the majority counts. A machine that has split in
   // vain is restored from a snapshot that was taken just before, and one that has refused in vain fails until it is
-  // rebuilt. From format level 3 on, an exception is a refusal too.
+  // rebuilt. An exception is a refusal too.
   // It runs on the group's thread, also if the machine wraps a ThreadedMachine. Queries and snapshots on that machine's
   // thread have then ended. Tasks that the machine has posted there itself may still run, such as the steps of the
   // `compute_digest` that follows each start.
@@ -189,7 +189,7 @@ struct NewGroup {
   // or else only these of its keys, with their timers.
   std::optional<KeyRange> range = {};
   // As ReplicaOptions::min_election_voters; the children of splits inherit it. If it equals the number of voters, a
-  // lost replica must be moved to another host, and hosts with placement refuse that value. Needs format level 4.
+  // lost replica must be moved to another host, and hosts with placement refuse that value.
   std::uint32_t min_election_voters = 0;
 };
 

@@ -274,7 +274,7 @@ class Replica {
 
   // Adds, changes or removes a user on all members. Repeating a change does no harm. `status().members->access` lists
   // the users.
-  // Errors: `invalid`, also if it would remove the last administrator; `wrong_version` below format level 2;
+  // Errors: `invalid`, also if it would remove the last administrator;
   // `unsupported` for a password in a build without OpenSSL; `no_leader`, `overloaded`, `stopping`; `timed_out`, after
   // which it may still be made.
   [[nodiscard]] std::future<Result<void>> change_user(UserChange change, CallOptions options = {});

@@ -110,7 +110,7 @@ struct RangeOptions {
   // How fast the host reads all files of the database in turn, to find damage in keys that nobody uses. 0 for never.
   std::uint64_t scrub_bytes_per_second = 2u << 20;
   // Neighbouring ranges that have no keys and no timers, and to which nothing was written for this long, are replaced
-  // by one new range. Needs format level 4. 0 for never.
+  // by one new range. 0 for never.
   //
   // A range whose id you have chosen always stays. Another one stays while a Consumer of it exists that lacks
   // FollowOptions::delivers_splits, even an idle one. It then stays while it has named consumers, and for 120 times

@@ -70,8 +70,7 @@ struct SqliteOptions {
 // and what was not committed is rolled back. Raft's own data has checksums, which `open` verifies by reading the whole
 // log. Your tables have none: SQLite notices only damage to their structure.
 //
-// Snapshots are copies of the pages of your tables and indexes, without the log. At format level 1 they are SQL
-// statements, and fail with `wrong_version` if those could not rebuild the database. While one is saved, the -wal file
+// Snapshots are copies of the pages of your tables and indexes, without the log. While one is saved, the -wal file
 // grows.
 class SqliteStore final : public DatabaseStore {
  public:

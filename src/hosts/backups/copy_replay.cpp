@@ -44,7 +44,8 @@ void CopyReplay::start(const HostedGroup::Shared& shared, const Label& label, No
   options = options_for_replay(std::move(options));
   options.raft.group = id;
   options.start = Start::join_or_found;
-  options.max_apply_entries = 1;  // so that a failure names its entry
+  options.internal.max_automatic_format = format_with_directories;  // the backup keeps the level of its group
+  options.max_apply_entries = 1;                                    // so that a failure names its entry
   const auto timers = std::make_shared<TimerTable>(label.origin.range.has_value());
   timers->set_paused(true);  // The timers fire in the group that imports the backup.
   auto node = Node::start(

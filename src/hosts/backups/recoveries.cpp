@@ -32,11 +32,6 @@ void Recoveries::begin(const RecoverRequest& request, Completion<CopyReply> done
 }
 
 Result<const Listing*> Recoveries::find_lost(const RecoverRequest& request) const {
-  if (needs_.catalogue_raft.configurations().current()->format_level < format_with_host_facts) {
-    return fail(ErrorCode::wrong_version,
-                "replacing a group needs format level 4: back it up with `BackupOptions::whole_log`, "
-                "remove it, and import the file (docs/guide/upgrades.md)");
-  }
   const GroupId id(request.id);
   const Listing* const lost = needs_.catalogue.find(id);
   if (lost == nullptr) return std::unexpected(needs_.catalogue.why_missing(id));

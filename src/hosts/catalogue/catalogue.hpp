@@ -109,13 +109,7 @@ class HostsFormat {
   [[nodiscard]] std::uint16_t level() const { return level_; }
 
  private:
-  std::atomic<std::uint16_t> level_ = format_with_directories;  // every version with hosts reads this level
+  std::atomic<std::uint16_t> level_ = oldest_served_format;  // to which every leader raises the catalogue
 };
-
-// Hosts of version 0.3 serve a child before its split is decided, so at their level only a state machine can refuse a
-// split.
-[[nodiscard]] inline bool may_abandon_splits(const HostsFormat& format) {
-  return format.level() >= format_with_histories;
-}
 
 }  // namespace keel::multi

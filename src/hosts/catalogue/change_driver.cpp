@@ -180,7 +180,7 @@ void ChangeDriver::run() {
 // declares its choice only when all its replicas serve.
 void ChangeDriver::declare_sessions() {
   const Listings& state = needs_.catalogue.state();
-  if (needs_.format.level() < format_with_histories || state.sessions != SessionChoice::unknown) return;
+  if (state.sessions != SessionChoice::unknown) return;
   const NodeId self(needs_.options.id);
   const SessionChoice own = session_choice_of(needs_.options);
   const Goal goal{GroupId(), Request::Kind::declare, Index()};
@@ -281,7 +281,6 @@ void ChangeDriver::change_members(const Goal& goal, Term term, const Listing& li
         changing_members_.erase(goal.group);
         if (!reached || reached == Agreement::changed) return end(goal, reached.has_value());
         const Request::Kind kind = reached == Agreement::complete ? goal.kind : Request::Kind::end_move;
-        if (kind != goal.kind && needs_.format.level() < format_with_histories) return end(goal, false);
         report(goal, {.kind = kind, .group = goal.group, .version = goal.version});
       });
 }
@@ -307,7 +306,7 @@ void ChangeDriver::append_split(GroupId parent, const Origin& child) {
       [this, goal, child](const Result<void>& proposed) {
         const bool is_full = !proposed && proposed.error().code == ErrorCode::overloaded;
         const bool is_followed = !proposed && proposed.error().code == ErrorCode::conflict;
-        if (!(is_full || is_followed) || !may_abandon_splits(needs_.format)) return end(goal, false);
+        if (!is_full && !is_followed) return end(goal, false);
         report(goal, Catalogue::refusal(child, proposed.error()));
       });
 }
@@ -344,7 +343,7 @@ void ChangeDriver::drive_merge(const Origin& child) {
 void ChangeDriver::abort_split_if_overdue(const Listing& child) {
   const Origin& origin = child.origin;
   const bool has_paused = !child.born_on.empty() || needs_.catalogue.state().refused_on.contains(origin.group);
-  if (!may_abandon_splits(needs_.format) || needs_.reconciler.find(origin.parent) == nullptr) return;
+  if (needs_.reconciler.find(origin.parent) == nullptr) return;
   const Instant now = needs_.executor.now();
   Pause& pause = pause_of(origin);
   if (!has_paused) pause.began = now;

@@ -36,7 +36,7 @@ Program HostVersions::record() const {
 }
 
 void HostVersions::announce() {
-  if (needs_.format.level() < format_with_host_facts || needs_.executor.now() < next_announcement_) return;
+  if (needs_.executor.now() < next_announcement_) return;
   if (!has_versions_ && !needs_.reconciler.splits().has_caught_up()) return;
   const NodeId self = needs_.links.self();
   const auto& programs = needs_.catalogue.state().programs;
@@ -57,7 +57,7 @@ VersionTable HostVersions::make_table() const {
     const Program* const program = state.programs.contains(host) ? &state.programs.at(host) : nullptr;
     if (program != nullptr && (peer.last.run == 0 || peer.last.run == program->run))
       table.others.emplace(host, *program);
-    if (peer.is_up || needs_.format.level() < format_with_host_facts) continue;
+    if (peer.is_up) continue;
     if (program == nullptr || !program->has_classes()) table.untried_with_classes.push_back(host);
     if (!state.logs.contains(host)) table.untried_with_ranges.push_back(host);
   }

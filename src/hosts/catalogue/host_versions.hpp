@@ -20,7 +20,6 @@ class HostVersions {
     const ReplicaReconciler& reconciler;
     const HostLinks& links;
     Loops& loops;
-    const HostsFormat& format;
   };
   explicit HostVersions(const Needs& needs);
 

@@ -281,7 +281,7 @@ void Management::retire(const Hosts& hosts, Completion<Hosts> done) {
         raft.cluster().is_member(host) || raft.configurations().at(raft.commit())->find(host) != nullptr;
     (is_member ? request.voters : absent).push_back(host);
   }
-  if (request.voters.empty() || needs_.format.level() < format_with_histories) return done(absent);
+  if (request.voters.empty()) return done(absent);
   needs_.catalogue_calls.submit(encode_record(request), CallOptions().timeout,
                                 [absent, done = std::move(done)](const Result<Applied>& applied) mutable {
                                   const Result<void> retired =

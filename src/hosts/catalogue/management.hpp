@@ -17,7 +17,6 @@ struct HostView {
   const ReplicaReconciler& reconciler;
   const HostLinks& links;
   Loops& loops;
-  const HostsFormat& format;
 };
 
 // The calls of keel::Host that change the catalogue or wait for it. All on the host's executor.

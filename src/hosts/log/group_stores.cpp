@@ -235,8 +235,7 @@ struct GroupSnapshots::Save {
   std::uint64_t max_bytes = 0;
 };
 
-GroupSnapshots::GroupSnapshots(SharedLog& log, GroupId group, IfFull if_full)
-    : log_(log), id_(group), group_(log.groups().at(group)), if_full_(if_full) {}
+GroupSnapshots::GroupSnapshots(SharedLog& log, GroupId group) : log_(log), id_(group), group_(log.groups().at(group)) {}
 
 GroupSnapshots::~GroupSnapshots() { close(); }
 
@@ -261,8 +260,7 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
   const std::uint64_t expected = std::exchange(measured_, std::nullopt).value_or(last);
   // A snapshot may make its group larger for good, as the first snapshot of a child group does. Such growth must not
   // use the reserves.
-  const bool is_unlimited = if_full_ == IfFull::wait || is_temporary_;
-  save_->max_bytes = is_unlimited ? unknown_size : group_.live_bytes() + log_.ledger().room_to_grow();
+  save_->max_bytes = is_temporary_ ? unknown_size : group_.live_bytes() + log_.ledger().room_to_grow();
   is_measuring_ = expected > std::min(log_.ledger().room_for(SpaceUse::snapshot), save_->max_bytes);
   reserved_.set(is_measuring_ ? 0 : expected);
   read_source();
@@ -300,15 +298,9 @@ void GroupSnapshots::write_piece(bool is_last) {
   const std::uint64_t room = log_.ledger().room_for(frees_much ? SpaceUse::vote : SpaceUse::snapshot);
   reserved_.set(rest);
   if (room < piece.size() || info.bytes + piece.size() > max_bytes) {
-    if (if_full_ == IfFull::fail) {
-      measured_ = unknown_size;
-      if (info.bytes > 0) margin_ = std::min<std::uint64_t>(2 * margin_, 256);
-      return end_save(no_space_for_snapshot());
-    }
-    log_.executor().at(log_.executor().now() + std::chrono::seconds(1), [this, is_open = is_open_, is_last] {
-      if (*is_open) write_piece(is_last);
-    });
-    return;
+    measured_ = unknown_size;
+    if (info.bytes > 0) margin_ = std::min<std::uint64_t>(2 * margin_, 256);
+    return end_save(no_space_for_snapshot());
   }
 
   const Index index = info.base.position.index;

@@ -64,10 +64,7 @@ class GroupLog final : public LogStore {
 // unlikely to fit only measures the state, and fails with `overloaded`. The next snapshot is written if that size fits.
 class GroupSnapshots final : public SnapshotStore {
  public:
-  // What a save does when the disk is full.
-  enum class IfFull : std::uint8_t { fail, wait };
-
-  GroupSnapshots(SharedLog& log, GroupId group, IfFull if_full = IfFull::fail);
+  GroupSnapshots(SharedLog& log, GroupId group);
   ~GroupSnapshots() override;
   GroupSnapshots(const GroupSnapshots&) = delete;
   GroupSnapshots& operator=(const GroupSnapshots&) = delete;
@@ -101,7 +98,6 @@ class GroupSnapshots final : public SnapshotStore {
   SharedLog& log_;
   const GroupId id_;
   const StoredGroup& group_;
-  const IfFull if_full_;
   std::unique_ptr<Save> save_;
   std::optional<Rest>
       rest_;  // the piece in which the last read has ended, so that small reads do not each wait for the disk

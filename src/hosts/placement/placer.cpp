@@ -57,10 +57,6 @@ bool Placer::is_informed() const { return needs_.reconciler.splits().has_caught_
 Result<void> Placer::check_is_possible() const {
   if (!needs_.options.placement && !policy_)
     return fail(ErrorCode::invalid, "placement is off: set HostOptions::placement on every host");
-  if (is_informed() && needs_.catalogue_raft.configurations().current()->format_level < format_with_histories) {
-    return fail(ErrorCode::wrong_version,
-                "placement needs format level 3: upgrade every host, and run `keelctl settings format_level=3`");
-  }
   return {};
 }
 
@@ -200,7 +196,7 @@ void Placer::describe_self() {
   const auto recorded = state().hosts.find(self);
   const std::optional<PlacementOptions>& own = needs_.options.placement;
   if (recorded == state().hosts.end() ? !own : own == recorded->second) return;
-  if (needs_.format.level() < format_with_histories || !is_informed() || !needs_.reconciler.is_enrolled()) return;
+  if (!is_informed() || !needs_.reconciler.is_enrolled()) return;
   if (std::exchange(is_describing_, true)) return;
   const Request request{.kind = Request::Kind::describe, .from = self, .data = own ? encode_record(*own) : ""};
   needs_.management.record(request, CallOptions().timeout, [this](const Result<void>&) { is_describing_ = false; });

@@ -14,12 +14,6 @@ constexpr int patience_with_new_roles = 5;
 
 }  // namespace
 
-// An upgrade that can still be undone must leave the members as they were.
-std::string VoterKeeper::obstacle() const {
-  if (host_.format.level() < format_with_host_facts) return "at format level 4";
-  return host_.catalogue.state().placement.is_paused ? "after `keelctl groups resume`" : "";
-}
-
 void VoterKeeper::run(const Sites& sites) {
   const Instant now = host_.executor.now();
   const Duration timeout = host_.options.election_timeout;
@@ -28,15 +22,15 @@ void VoterKeeper::run(const Sites& sites) {
   if (now < next_look_ || hosts.joint) return;
   next_look_ = now + (timeout / 2);
   VoterPlan plan = plan_catalogue_voters(hosts.members, sites, raft.genesis()->min_election_voters, raft.leader());
-  const std::string waits = obstacle();
-  if (!plan.warning.empty() && !plan.changes.empty() && !waits.empty())
-    plan.warning += ". Placement chooses other voters " + waits;
+  const bool is_paused = host_.catalogue.state().placement.is_paused;
+  if (!plan.warning.empty() && !plan.changes.empty() && is_paused)
+    plan.warning += ". Placement chooses other voters after `keelctl groups resume`";
   if (std::exchange(plan_, plan) != plan) planned_since_ = now;
   const bool has_lasted = now >= planned_since_ + (calm_before_zone_warning * timeout);
   if (plan.warning.empty()) warning_.clear();
   if (has_lasted && std::exchange(warning_, plan.warning) != plan.warning) log_(LogLevel::warn, warning_);
   const bool is_due = now >= planned_since_ + (calm_before_new_roles * timeout);
-  if (is_due && !plan.changes.empty() && waits.empty() && raft.role() == RoleName::leader) change_roles();
+  if (is_due && !plan.changes.empty() && !is_paused && raft.role() == RoleName::leader) change_roles();
 }
 
 // `expected` keeps the change from undoing what an operator has just done.

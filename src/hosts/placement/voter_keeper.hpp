@@ -21,7 +21,6 @@ class VoterKeeper {
   [[nodiscard]] const std::string& warning() const { return warning_; }
 
  private:
-  [[nodiscard]] std::string obstacle() const;
   void change_roles();
 
   const HostView host_;

@@ -24,9 +24,7 @@ Duration RangeMerger::patience() const {
 }
 
 void RangeMerger::tick() {
-  if (patience() == Duration() || needs_.format.level() < format_with_host_facts ||
-      !needs_.reconciler.splits().has_caught_up())
-    return;
+  if (patience() == Duration() || !needs_.reconciler.splits().has_caught_up()) return;
   if (looked_at_ == GroupId()) {
     const Instant now = needs_.executor.now();
     if (now < next_pass_) return;

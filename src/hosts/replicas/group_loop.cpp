@@ -101,7 +101,7 @@ void GroupLoop::report_machine(std::uint64_t kind, std::uint32_t version) {
 void GroupLoop::on_started(HostedGroup& group) {
   group.shared_node()->use_clock(links_.clock());
   versions_.add(group);
-  if (group.records_results()) group.raise_format(format_.level());
+  group.shared_node()->require_format(format_.level());
   release_watch_.look(group);
   closing_.look(group);
   quiescence_.add(group.id());
@@ -173,8 +173,10 @@ void GroupLoop::tick(Tick tick) {
   for (HostedGroup* const each : visited) {
     HostedGroup& group = *each;
     const GroupId id = group.id();
-    if (const SharedNode* const node = group.shared_node()) node->before_tick();
-    group.raise_format(format_.level());
+    if (SharedNode* const node = group.shared_node()) {
+      node->before_tick();
+      node->require_format(format_.level());  // the hosts' level vouches for members that are down
+    }
     if (const Raft* const raft = group.raft()) {
       notices_.look(*raft, *group.shared_node(), group.notice_history());
       caches_.look(group);
@@ -421,7 +423,7 @@ NodeOptions GroupLoop::node_options() {
   node.max_apply_entries = 512;
   node.max_machine_stall = options_.max_machine_stall;
   node.min_free_bytes = ledger_.mark_of(SpaceUse::command);
-  node.founding_format = format_.level();
+  node.internal.max_automatic_format = format_.level();
   node.internal.shares_space = true;
   node.release = hash_of_release(options_.release);
   node.hold_differing_release = options_.hold_differing_release && !has_accepted_release_;

@@ -172,7 +172,7 @@ class GroupLoop final : private HostedGroup::Listener {
 
   void look_up_split(GroupId parent, const Origin& child) override;
   void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) override;
-  [[nodiscard]] bool counts_refusals() const override { return may_abandon_splits(format_); }
+  [[nodiscard]] bool counts_refusals() const override { return true; }
   void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<InitialState> state,
                Completion<SplitOutcome> done) override;
   void on_started(HostedGroup& group) override;

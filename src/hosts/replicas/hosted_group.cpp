@@ -380,25 +380,6 @@ void HostedGroup::expedite_first_election() {
     node_->expire(Timer::election);
 }
 
-// A new group is left to record the level that it was founded with. The node refuses to raise the level until every
-// member has reported which formats it reads. The pause after each attempt lets such a group sleep.
-//
-// A child or an import begins at level 2, where no result is recorded. So it takes no command at that level, and does
-// not wait for a member that is down: the level of the hosts vouches for that one.
-void HostedGroup::raise_format(std::uint32_t level) {
-  if (records_results_ && level >= format_with_host_facts && label_.birth != Birth() && raft() != nullptr)
-    return shared_node()->require_format(level);
-  if (committed_format_ >= level || !leads()) return;
-  const Configurations& known = raft()->configurations();
-  const std::uint32_t current = known.current()->format_level;
-  if (raft()->commit() >= known.current_index()) committed_format_ = current;
-  if (current < format_with_directories || current >= level) return;
-  const Instant now = shared_.executor.now();
-  if (now < next_raise_ || known.current()->joint || raft()->commit() < known.current_index()) return;
-  next_raise_ = now + shared_.options.election_timeout;
-  node_->change_members({}, {.cluster = {.format_level = level}, .timeout = shared_.options.election_timeout}, {});
-}
-
 void HostedGroup::on_event(const Event& event) {
   if (const auto* of_raft = std::get_if<RaftEvent>(&event.what);
       of_raft != nullptr && std::holds_alternative<ProtocolViolation>(*of_raft)) {

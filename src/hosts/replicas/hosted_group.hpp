@@ -151,8 +151,6 @@ class HostedGroup final : private Observer {
   void adopt_leader_work(const std::shared_ptr<LeaderWork>& work);
   // Shortens the first election of a new group. Call it now and then while the replica is awake.
   void expedite_first_election();
-  // A leader raises its group to this format level. Call it now and then while the replica is awake.
-  void raise_format(std::uint32_t level);
   // Lets the node find this damage, so that it gets a copy from a peer or saves its state again.
   void repair(const shared::SharedLog::Loss& loss);
   // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready; `overloaded`
@@ -200,12 +198,10 @@ class HostedGroup final : private Observer {
   const Raft* raft_ = nullptr;   // owned by `node_`
   std::optional<SharedNode> shared_node_;
   CommitNotices::History notice_history_;
-  std::uint32_t committed_format_ = 0;  // a level that the group is known to have reached
-  bool is_published_ = true;            // what `publish` has returned, unless the state has changed since
+  bool is_published_ = true;  // what `publish` has returned, unless the state has changed since
 
   const Label label_;
   const GroupInfo info_ = label_.origin.info();
-  Instant next_raise_{};
   bool is_awaited_ = true;
   Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
   Error why_stopped_{};   // set before `state_` becomes `stopped`

@@ -85,10 +85,7 @@ void ReplicaReconciler::deliver(AppliedSplit split, Completion<SplitOutcome> don
     splits_.when_merged(child, {std::get<RangeOffer>(*split.state).parent, split.birth}, std::move(done));
     return needs_.moved_on();
   }
-  auto await = [this, child, has_split = split.state.has_value(),
-                done = std::move(done)](const Result<void>& made) mutable {
-    // Below format level 3, one refusal would delete the child, which hosts of version 0.3 may be serving.
-    if (!made && has_split && !may_abandon_splits(needs_.format)) return done(std::unexpected(made.error()));
+  auto await = [this, child, done = std::move(done)](const Result<void>& made) mutable {
     splits_.when_decided(child, made ? std::nullopt : std::optional(made.error()), std::move(done));
     needs_.moved_on();
   };
@@ -162,8 +159,7 @@ void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& bi
   if (deleter_.is_deleting(origin.group))
     return done(fail(ErrorCode::conflict, "the files of an earlier attempt with this id are being deleted: try again"));
   const Listing* const imported = origin.parent == GroupId() ? catalogue_.find(origin.group) : nullptr;
-  const bool needs_other_voters =
-      imported != nullptr && imported->voters.size() > 1 && needs_.format.level() >= format_with_histories;
+  const bool needs_other_voters = imported != nullptr && imported->voters.size() > 1;
   const Label label{Label::State::unborn, origin.created, origin, birth, needs_other_voters};
   Saving& saving =
       births_.emplace(origin.group, Saving{nullptr, std::move(done), std::move(files), log_.executor().now()})
@@ -179,9 +175,7 @@ void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& bi
                             });
   }
   log_.begin_group(origin.group, label_bytes(label));
-  using IfFull = shared::GroupSnapshots::IfFull;
-  const bool may_refuse = origin.parent == GroupId() || may_abandon_splits(needs_.format);
-  saving.store = std::make_unique<shared::GroupSnapshots>(log_, origin.group, may_refuse ? IfFull::fail : IfFull::wait);
+  saving.store = std::make_unique<shared::GroupSnapshots>(log_, origin.group);
   saving.schema = schema;
   saving.store->save(base_of(label, schema), std::get<std::unique_ptr<SnapshotSource>>(std::move(state)),
                      [this, label](const Result<SnapshotInfo>& saved) {

@@ -30,7 +30,6 @@ class ReplicaReconciler {
     Loops& loops;
     Random& random;
     const HostOptions& options;
-    const HostsFormat& format;
     std::function<void()> moved_on;  // asks for another `run`, and says that `followed` or `birth_of` may have changed
     RangeStore* ranges;              // null without HostOptions::ranges
     net::Worker::Kind worker_kind;

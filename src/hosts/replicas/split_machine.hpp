@@ -42,8 +42,7 @@ class SplitMachine final : public ForwardingMachine {
   class SplitListener {
    public:
     virtual ~SplitListener() = default;
-    // Whether a refusal is only one vote. This depends on the format level of the hosts: a group's own level may be
-    // lower.
+    // Whether an exception from the machine is only one vote against the split. Otherwise the machine has failed.
     [[nodiscard]] virtual bool counts_refusals() const = 0;
     // Asks what is known of the split, before the machine is called. `done` may run at once.
     virtual void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) = 0;

@@ -9,11 +9,13 @@
 
 namespace keel {
 
-// The founding gets the highest format level that all members heard so far can read, up to `founding_format`. A member
-// that starts later must read that level too.
+// The highest format level that this node may choose. A member that has not been heard yet must read that level too.
+std::uint16_t Founding::automatic_level() const {
+  return std::min(formats.common(), options.internal.max_automatic_format);
+}
+
 std::uint64_t Founding::draw() const {
-  return make_founding(options.raft.seed.drawn,
-                       static_cast<std::uint8_t>(std::min(formats.common(), options.founding_format)));
+  return make_founding(options.raft.seed.drawn, static_cast<std::uint8_t>(automatic_level()));
 }
 
 // Version 0.3 refuses a peer whose founding is not exactly its own. So a cluster that has begun with that version keeps
@@ -75,9 +77,13 @@ void Founding::recall(Index snapshot) {
   const bool is_passed = std::max(applier.applied(), snapshot) >= founding_index;
   const bool is_in_log = raft.log().first() <= founding_index && founding_index <= raft.log().stable();
   if (metadata.notes().founding != 0 || !is_passed || !is_in_log) return;
+  is_recalling_ = true;
   log.read({founding_index, founding_index}, 1, node.completion([this](Result<std::vector<Entry>> found) {
-    if (!found || found->empty()) return;  // a leader's messages carry the founding too
-    node.feed([&] { learn(wire::envelope_of(found->front().payload).origin_tag); });
+    node.feed([&] {
+      is_recalling_ = false;
+      if (!found || found->empty()) return;  // a leader's messages carry the founding too
+      learn(wire::envelope_of(found->front().payload).origin_tag);
+    });
   }));
 }
 
@@ -95,14 +101,33 @@ void Founding::recall_proposal() {
   }));
 }
 
-// Once a cluster has format level 2, only an operator or a host raises the level. A leader that had not loaded its
-// first state by then would have to prove it, and its first commands would wait for that.
+// The level is raised in the log, never in the files: the members' logs have different tails, and only Raft knows which
+// of them count.
+//
+// A leader that had not loaded its first state when level 4 came would have to prove that state, and its first commands
+// would wait for that. So it first applies an entry of its own term. That may need a command to be skipped, which
+// level 1 cannot record. An old cluster therefore gets level 2 without that wait.
 std::uint32_t Founding::level_to_record() const {
   if (has_level_two(raft))
-    return owes_required_level() && raft.log().has({raft.term(), applier.position()}) ? required_level_ : 0;
-  const std::uint32_t founded = founded_level();
-  return founded > raft.configurations().current()->format_level ? founded : 0;
+    return owes_required_level() && raft.log().has({raft.term(), applier.position()}) ? required_level() : 0;
+  if (founded_level() >= format_with_directories) return founded_level();
+  return owes_required_level() && !awaits_founding() ? format_with_directories : 0;
 }
+
+std::uint32_t Founding::required_level() const {
+  return std::max<std::uint32_t>(required_level_,
+                                 options.start ? std::min(oldest_served_format, automatic_level()) : 0);
+}
+
+bool Founding::owes_required_level() const {
+  return raft.role() == RoleName::leader && required_level() > raft.configurations().current()->format_level;
+}
+
+bool Founding::awaits_founding() const {
+  return metadata.notes().founding == 0 && (is_recalling_ || applier.applied() < founding_index);
+}
+
+std::uint64_t Founding::number() const { return is_new() ? 0 : metadata.notes().founding; }
 
 bool Founding::is_final() const {
   const std::uint64_t founding = metadata.notes().founding;
@@ -116,19 +141,16 @@ std::uint32_t Founding::founded_level() const {
 
 // A new cluster takes its first command only when it has the level that it was founded with. Otherwise the machine's
 // rules for that command would depend on a race.
-bool Founding::is_in_progress() const {
+bool Founding::is_new() const {
   if (raft.is_start_pending()) return true;
-  if (!options.start || has_level_two(raft)) return owes_required_level();
-  const std::uint64_t founding = metadata.notes().founding;
-  if (founding == 0) return applier.applied() < founding_index;
-  return level_to_record() != 0;
+  return options.start && !has_level_two(raft) && (awaits_founding() || founded_level() >= format_with_directories);
 }
 
 bool Founding::is_ahead_of_machine() const {
   if (!options.start) return false;
   const std::uint32_t founded = founded_level();
   if (raft.base_at(applier.position()).configuration->format_level >= founded) return false;
-  return is_in_progress() || raft.configurations().current()->format_level >= founded;
+  return is_new() || raft.configurations().current()->format_level >= founded;
 }
 
 HistoryRecord Founding::history() const {

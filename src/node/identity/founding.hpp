@@ -22,7 +22,7 @@ struct FoundingNeeds {
 };
 
 // Draws and learns the cluster's founding: the random number that identifies its history. Also knows the format level
-// that this number asks for.
+// that the cluster must have before it takes commands.
 //
 // The first leader draws it, because members are bootstrapped separately and cannot agree on a random genesis. Until a
 // node has learned the number it accepts any, since refusing its own cluster would be worse. After a restore the first
@@ -43,11 +43,16 @@ class Founding : private FoundingNeeds {
   void learn_from_leader(const PeerMessage& message);
   // Call this at the start, with the index of the newest snapshot.
   void recall(Index snapshot);
-  // The level that the cluster was founded with, if the configuration does not have it yet; otherwise 0.
+  // The founding, or 0 while `is_new`.
+  [[nodiscard]] std::uint64_t number() const;
+  // The format level that a leader should record now; otherwise 0.
   [[nodiscard]] std::uint32_t level_to_record() const;
-  [[nodiscard]] bool is_in_progress() const;
-  // For a cluster that has begun with a snapshot of a lower level than all its members are known to read. Its leader
-  // records this level before it takes a command. Returns whether that is news.
+  // Whether the cluster still lacks the position or the format level that it is founded with.
+  [[nodiscard]] bool is_new() const;
+  // Whether commands must wait: the cluster is new, or this node leads it and has yet to raise its level.
+  [[nodiscard]] bool is_in_progress() const { return is_new() || owes_required_level(); }
+  // Names a format level that all members are known to read. A leader records it before it takes a command. Returns
+  // whether that is news.
   bool require_level(std::uint32_t level) { return std::exchange(required_level_, level) != level; }
   // Whether this node knows the founding, and no entry or message can change it.
   [[nodiscard]] bool is_final() const;
@@ -63,15 +68,16 @@ class Founding : private FoundingNeeds {
  private:
   [[nodiscard]] std::uint64_t draw() const;
   [[nodiscard]] std::uint32_t founded_level() const;
-  [[nodiscard]] bool owes_required_level() const {
-    return required_level_ != 0 && raft.role() == RoleName::leader &&
-           required_level_ > raft.configurations().current()->format_level;
-  }
+  [[nodiscard]] std::uint16_t automatic_level() const;
+  [[nodiscard]] std::uint32_t required_level() const;
+  [[nodiscard]] bool owes_required_level() const;
+  [[nodiscard]] bool awaits_founding() const;
   void recall_proposal();
   [[nodiscard]] bool has_committed_in_this_term() const { return raft.log().has({raft.term(), raft.commit()}); }
 
   std::uint64_t leaders_founding_ = 0;  // the founding that the leader sent last
   std::uint32_t required_level_ = 0;
+  bool is_recalling_ = false;  // the entry with the founding is being read
   // The first leader did not complete the founding, because it or another member ran version 0.3.
   bool stays_provisional_ = false;
 };

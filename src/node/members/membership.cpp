@@ -96,14 +96,14 @@ void Membership::set_contacts(std::vector<Member> members) {
   node.guard([this] { connect_members(); });
 }
 
-// What the configuration should say and does not: the level that the cluster was founded with, the directories that
+// What the configuration should say and does not: the format level that is due, the directories that
 // this node has met, and what the members' reports call for.
 Records Membership::records() {
   metadata.follow_directories();
   const Configuration& current = *raft.configurations().current();
   Records due;
   due.format_level = founding.level_to_record();
-  due.requires_tls = due.format_level != 0 && options.internal.requires_tls;
+  due.requires_tls = due.format_level != 0 && founding.is_new() && options.internal.requires_tls;
   if (std::max(current.format_level, due.format_level) >= format_with_directories)
     due.directories = peers.unrecorded(options.raft.id);
   due.history = founding.history_to_record(std::max(current.format_level, due.format_level));

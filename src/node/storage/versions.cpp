@@ -107,7 +107,7 @@ bool Versions::is_undecided() const {
 std::uint32_t Versions::version_to_record() const {
   const Configuration& current = *raft.configurations().current();
   const std::uint32_t recorded = schema_ == nullptr ? current.used_version() : current.machine_version;
-  if (own_ <= recorded || (waits_for_command() && !is_needed_)) return 0;
+  if (own_ <= recorded) return 0;
   if (hosts_ != nullptr && hosts_->may_expect_more) return 0;
   std::uint32_t lowest = own_;
   for (const NodeId id : deciders())
@@ -151,7 +151,7 @@ Result<void> Versions::check_timer(std::string_view data) {
 }
 
 // A leader's own configuration counts at once: a command after it is committed only together with it.
-std::optional<Error> Versions::check_version(std::uint32_t needed) {
+std::optional<Error> Versions::check_version(std::uint32_t needed) const {
   const bool leads = raft.role() == RoleName::leader;
   const std::uint32_t version = (leads ? *raft.configurations().current() : committed_configuration()).used_version();
   if (needed <= version || (keeps_schema() && needed <= schema_->offered_version())) return std::nullopt;
@@ -170,10 +170,8 @@ std::optional<Error> Versions::check_version(std::uint32_t needed) {
   if (founding.is_in_progress() || (!leads && !catch_up.is_caught_up())) return wait();
   if (!has_level_two(raft))
     return refuse(ErrorCode::wrong_version, "it can rise after `keelctl settings format_level=2`");
-  bool all_have_it = true;
   for (const NodeId id : deciders()) {
     const std::uint32_t known = version_of(id);
-    all_have_it = all_have_it && known != 0;
     if (known != 0 && known < needed)
       return refuse(ErrorCode::wrong_version,
                     fmt::format("upgrade member {}, which has version {}", id.value(), known));
@@ -182,16 +180,7 @@ std::optional<Error> Versions::check_version(std::uint32_t needed) {
                     fmt::format("member {} has not reported its version; start it or remove it", id.value()));
     }
   }
-  if (!all_have_it || !waits_for_command()) return wait();
-  if (!leads) return std::nullopt;  // the leader must learn of the command, and checks it again
-  is_needed_ = true;
-  node.steady().end();
-  node.wake();
   return wait();
-}
-
-bool Versions::waits_for_command() const {
-  return stack.has_late_version && raft.configurations().current()->format_level < format_with_schemas;
 }
 
 std::optional<Error> Versions::check_recipes() const {

@@ -80,20 +80,18 @@ class Versions : private VersionsNeeds {
  private:
   [[nodiscard]] const Configuration& committed_configuration() const;
   [[nodiscard]] bool keeps_schema() const;
-  [[nodiscard]] std::optional<Error> check_version(std::uint32_t needed);
+  [[nodiscard]] std::optional<Error> check_version(std::uint32_t needed) const;
   [[nodiscard]] std::optional<Error> check_recipes() const;
   [[nodiscard]] std::vector<NodeId> deciders() const;
   [[nodiscard]] std::uint32_t version_of(NodeId id) const;
   [[nodiscard]] bool is_undecided() const;
-  [[nodiscard]] bool waits_for_command() const;
   [[nodiscard]] bool must_hold(Index index) const;
 
   const std::uint32_t own_;
   const std::unique_ptr<SchemaKeeper> schema_;  // null unless the machine is typed
   std::unique_ptr<const VersionsOfHosts> hosts_;
   Index held_at_;
-  bool is_needed_ = false;  // a command has asked for a version that all members have
-  bool is_new_;             // this start began before the founding, and has not seen the founders' version yet
+  bool is_new_;  // this start began before the founding, and has not seen the founders' version yet
 };
 
 }  // namespace keel

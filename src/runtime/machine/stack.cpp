@@ -18,7 +18,6 @@ MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits
                   .has_sessions_twice = traits.parts.has_sessions_twice,
                   .has_recipes = traits.parts.recipes != nullptr,
                   .recipes = traits.parts.recipes,
-                  .has_late_version = traits.parts.version_rises_on_use,
                   .needs_order = traits.needs_order,
                   .is_in_memory = machine.state_is_in_memory(),
                   .is_speculative = machine.wants_appended(),

@@ -20,7 +20,6 @@ struct MachineStack {
   bool has_sessions_twice = false;
   bool has_recipes = false;
   const detail::RecipeReporter* recipes = nullptr;
-  bool has_late_version = false;  // see MachineParts::version_rises_on_use
   bool needs_order = false;
   bool is_in_memory = false;
   bool is_speculative = false;

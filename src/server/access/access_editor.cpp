@@ -151,12 +151,8 @@ void AccessEditor::propose() {
   const Raft& raft = group_.node().raft();
   const Configurations& known = raft.configurations();
   const Configuration& current = *known.current();
-  if (current.format_level < format_with_directories) {
-    if (auto founding = group_.node().status().not_ready) return retry(std::move(*founding));
-    return finish(
-        fail(ErrorCode::wrong_version,
-             "users, revocations and required TLS need format level 2: run 'keelctl settings format_level=2'"));
-  }
+  if (current.format_level < format_with_directories)
+    return retry({ErrorCode::no_leader, "the cluster is being founded or upgraded"});
   if (current.joint || known.current_index() > raft.commit())
     return retry({ErrorCode::timed_out, "another change of the configuration is not complete yet"});
   if (auto allowed = pending.permit ? pending.permit() : Result<void>(); !allowed)

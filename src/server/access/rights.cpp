@@ -134,11 +134,9 @@ Result<void> check_role(const Caller& caller, UserRole needed) {
       fmt::format("{} has the role {}, and this needs {}", who_is(caller), to_string(caller.role), to_string(needed)));
 }
 
-bool is_own_join(const std::vector<MemberChange>& changes, NodeId node, std::uint32_t format_level) {
-  if (changes.size() != 1 || changes[0].id != node || changes[0].priority || changes[0].hold) return false;
-  const MemberChange& change = changes[0];
-  if (change.directory || format_level >= format_with_directories) return change.directory.has_value();
-  return change.role == MemberRole::none || change.role == MemberRole::learner;
+bool is_own_join(const std::vector<MemberChange>& changes, NodeId node) {
+  return changes.size() == 1 && changes[0].id == node && changes[0].directory && !changes[0].priority &&
+         !changes[0].hold;
 }
 
 std::string names_nobody(const net::Certificate& certificate) {

@@ -66,8 +66,8 @@ struct PortRules {
 // Whether the caller's role is enough.
 [[nodiscard]] Result<void> check_role(const Caller& caller, UserRole needed);
 
-// Whether these changes only let this node join. Below format level 2 a node takes the steps itself: see Joiner.
-[[nodiscard]] bool is_own_join(const std::vector<MemberChange>& changes, NodeId node, std::uint32_t format_level);
+// Whether these changes only let this node join.
+[[nodiscard]] bool is_own_join(const std::vector<MemberChange>& changes, NodeId node);
 
 // Why a caller with this certificate is anonymous.
 [[nodiscard]] std::string names_nobody(const net::Certificate& certificate);

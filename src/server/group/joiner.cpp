@@ -47,7 +47,6 @@ void Joiner::start() {
     // A node that has a log was accepted before. It must not ask again, because that would undo a cancellation of the
     // join.
     is_added_ = has_log(parts_.node);
-    was_interrupted_ = is_added_;
     return continue_soon();
   }
   is_added_ = true;
@@ -102,9 +101,6 @@ void Joiner::take_step() {
   if (!is_added_) return request_invitation();
   if (status.is_joining) return follow_log();
   if (self == nullptr) return tell("this node was removed before it had joined; start it with an empty directory");
-  if (std::exchange(was_interrupted_, false) && status.members->format_level < format_with_directories)
-    promotion_ = MemberChange{.id = id_, .role = MemberRole::voter};  // nothing says which role was meant
-  if (promotion_) return promote();
   if (self->wanted_role != MemberRole::none || status.members->joint) return continue_soon();
   tell(self->role == MemberRole::learner
            ? fmt::format("node {} has joined the cluster as a learner, without a vote", id_.value())
@@ -125,48 +121,21 @@ void Joiner::request_invitation() {
     if (is_held_out(invitation->members, id_)) return tell(why_held_out(id_)), try_next_port();
     const Index changed_at = invitation->members.changed_at;
     are_members_new_ = changed_at > std::exchange(members_index_, changed_at);
-    if (invitation->members.format_level >= format_with_directories) return request_join();
-    const Member* earlier = invitation->members.find(id_);
-    if (!promotion_) promotion_ = MemberChange{.id = id_, .role = MemberRole::voter};
-    if (earlier == nullptr) return add_as_learner();
-    if (!has_earlier_role_ && earlier->role != MemberRole::none)
-      promotion_ = MemberChange{.id = id_, .role = earlier->role, .data = earlier->data, .priority = earlier->priority};
-    has_earlier_role_ = true;
-    remove_earlier_member();
+    request_join();
   });
 }
 
 // A node that is cut off may pass the request on much later, when this node has joined through another one and was
 // removed again. So the request holds only for the members that the invitation has named. That is in the query, because
-// version 0.3 refuses any further field in the body from a node's certificate.
+// a node's certificate allows no further field in the body.
 void Joiner::request_join() {
-  const std::string role = promotion_ ? fmt::format(" {}", name_of(*promotion_->role)) : "";
   ask(fmt::format("/members?expected={}", members_index_.value()),
-      fmt::format("{}{} {} directory={}", id_.value(), role, address_, directory_text(parts_.node.status().directory)),
+      fmt::format("{} {} directory={}", id_.value(), address_, directory_text(parts_.node.status().directory)),
       [this](const AdminReply&) {
-        promotion_.reset();
-        accepted();
+        is_added_ = true;
+        tell(fmt::format("node {} was added to the cluster and gets its data now", id_.value()));
+        continue_soon();
       });
-}
-
-// The other members refuse an empty directory under a known id until the earlier member with that id is removed. The
-// query keeps that removal from holding if the format level has risen meanwhile; older releases ignore it.
-void Joiner::remove_earlier_member() {
-  tell(fmt::format("node {} has lost its earlier data: removing it from the cluster before it joins again",
-                   id_.value()));
-  ask(fmt::format("/members?replaces={}", id_.value()), fmt::format("{} none", id_.value()),
-      [this](const AdminReply&) { add_as_learner(); });
-}
-
-void Joiner::add_as_learner() {
-  has_earlier_role_ = true;  // from now on a member with this id may be this node itself
-  ask("/members", fmt::format("{} learner {}", id_.value(), address_), [this](const AdminReply&) { accepted(); });
-}
-
-void Joiner::accepted() {
-  is_added_ = true;
-  tell(fmt::format("node {} was added to the cluster and gets its data now", id_.value()));
-  continue_soon();
 }
 
 void Joiner::follow_log() {
@@ -181,20 +150,9 @@ void Joiner::follow_log() {
   continue_soon();
 }
 
-// As a member this node asks the leader itself: the admin ports that it knows may be gone.
-void Joiner::promote() {
-  parts_.node.change_members({*promotion_}, {}, [this, weak = std::weak_ptr(alive_)](const Result<Index>& done) {
-    if (weak.expired() || !runs()) return;
-    // `invalid` means that the member already has what the promotion would set.
-    if (done || done.error().code == ErrorCode::invalid) promotion_.reset();
-    continue_soon();
-  });
-}
-
 // Whether asking again cannot help.
 bool Joiner::is_final(const AdminReply& refusal) {
-  const bool is_join = !promotion_ && !is_added_;
-  if (is_join && is_refused_with(refusal, ErrorCode::invalid)) return true;
+  if (!is_added_ && is_refused_with(refusal, ErrorCode::invalid)) return true;
   if (!is_refused_with(refusal, ErrorCode::exists)) return taken_since_.reset(), false;
   const Instant now = executor_.now();
   taken_since_ = taken_since_.value_or(now);

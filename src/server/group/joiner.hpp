@@ -1,7 +1,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,11 +15,7 @@
 namespace keel {
 
 // Asks the cluster's admin ports to let this replica join, and reports how far it is. The request is one change of the
-// members, which may be repeated; the leaders do the rest (MemberChange::directory).
-//
-// A cluster at format level 1 cannot record a join. There this object takes the steps itself: it removes a member with
-// its id, adds the replica as a learner, and gives it that member's role when it has the log. Lives on the replica's
-// thread.
+// members, which may be repeated; the leaders do the rest (MemberChange::directory). Lives on the replica's thread.
 //
 // The request goes to an admin port because that port checks access. The answer includes the genesis, which no operator
 // remembers. A member that only takes its own place again can ask a port for peers instead.
@@ -53,11 +48,7 @@ class Joiner {
   void continue_after(Duration pause);
   void request_invitation();
   void request_join();
-  void remove_earlier_member();
-  void add_as_learner();
-  void accepted();
   void follow_log();
-  void promote();
   [[nodiscard]] bool is_final(const AdminReply& refusal);
   void ask(const std::string& target, std::optional<std::string> changes, Next next);
   void tell(std::string text);
@@ -67,17 +58,13 @@ class Joiner {
   const Parts parts_;
   Executor& executor_;
   const NodeId id_;
-  std::size_t port_ = 0;                   // the port being asked, modulo their number
-  bool is_added_ = false;                  // the cluster has accepted the request, which is never made again
-  bool may_be_added_ = false;              // a request has ended without a clear answer
-  bool was_interrupted_ = false;           // this node restarted after it was added, while still joining
-  Duration election_timeout_{};            // of the cluster, as far as known
-  Index members_index_;                    // Configuration::changed_at of the last invitation; 0 at format level 1
-  bool are_members_new_ = false;           // `members_index_` is higher than in the previous invitation
-  std::optional<Instant> taken_since_;     // when the cluster first said that a running member has this id
-  std::optional<MemberChange> promotion_;  // what is left to do at format level 1
-  bool has_earlier_role_ = false;          // `promotion_` is final
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  std::size_t port_ = 0;                  // the port being asked, modulo their number
+  bool is_added_ = false;                 // the cluster has accepted the request, which is never made again
+  bool may_be_added_ = false;             // a request has ended without a clear answer
+  Duration election_timeout_{};           // of the cluster, as far as known
+  Index members_index_;                   // Configuration::changed_at of the last invitation
+  bool are_members_new_ = false;          // `members_index_` is higher than in the previous invitation
+  std::optional<Instant> taken_since_;    // when the cluster first said that a running member has this id
   std::optional<Configuration> invited_;  // from the last invitation, if that had the restrictions
   Instant told_at_{};
   std::string told_;

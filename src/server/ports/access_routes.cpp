@@ -170,12 +170,8 @@ Result<void> AccessRoutes::check_all_use_tls() const {
   return {};
 }
 
-// An earlier revocation proves nothing, because the node may have got a certificate since. A node without TLS revokes
-// from the same level on as a leader without TLS.
+// An earlier revocation proves nothing, because the node may have got a certificate since.
 void AccessRoutes::revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done) {
-  const bool has_certificates = guard_.has_tls() || guard_.access().requires_tls;
-  const std::uint32_t least_level = has_certificates ? format_with_directories : format_with_histories;
-  if (guard_.trust().configuration.format_level < least_level) return done(false);
   std::erase(nodes, all_non_members);
   if (nodes.empty()) return done(false);
   const auto edit = [this, nodes = std::move(nodes)](AccessList& access, WallTime now) {

@@ -93,9 +93,6 @@ void Admin::members(const AdminRequest& request, Answer answer) {
   Result<std::vector<MemberChange>> changes;
   if (body.has("changes") || !body.has("settings")) changes = parse_member_changes(text);
   if (!changes) return answer(answer_to(changes.error()));
-  for (MemberChange& each : *changes) {
-    if (each.role == MemberRole::none && request.number("replaces") == each.id.value()) each.hold = false;
-  }
   if (body.has("settings")) {
     const Configurations& known = node_.raft().configurations();
     auto changed = change_settings(known.current()->settings, settings);

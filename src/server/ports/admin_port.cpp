@@ -183,7 +183,7 @@ bool Admin::asks_to_join(const AdminRequest& request, NodeId node) const {
   CommandBody body(request.body, {"changes"});
   if (!body.status()) return false;
   const auto changes = parse_member_changes(body.text("changes"));
-  return changes && is_own_join(*changes, node, node_.raft().configurations().current()->format_level);
+  return changes && is_own_join(*changes, node);
 }
 
 void Admin::serve(const Route* route, const AdminRequest& request, const AdminAuth::Admitted& admitted, Answer answer) {

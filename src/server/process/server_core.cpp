@@ -116,13 +116,8 @@ ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
     return peers_.hub == nullptr ? std::string() : peers_.hub->why_unreachable();
   };
   node.internal.requires_tls = guard_->requires_tls();
-  // A leader without TLS revokes too, because the other members may have certificates already. But level 2 has space
-  // for only so many revocations, and a cluster that never uses TLS must not reach that limit.
-  node.internal.revoke_until = [this](NodeId) {
-    const bool revokes =
-        guard_->access().requires_tls || guard_->trust().configuration.format_level >= format_with_histories;
-    return revokes ? executor_.wall_now() : WallTime();
-  };
+  // A leader without TLS revokes too, because the other members may have certificates already.
+  node.internal.revoke_until = [this](NodeId) { return executor_.wall_now(); };
   if (peer_access_) node.internal.revoke_until = [this](NodeId member) { return peer_access_->revoke_until(member); };
   TcpOptions tcp;
   tcp.self.cluster_name = options.cluster;

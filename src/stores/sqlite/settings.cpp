@@ -83,14 +83,6 @@ bool ReplicatedPragmas::were_configured() const {
 
 bool ReplicatedPragmas::ignores_checks() const { return has_bit(values(), ignore_checks_bit); }
 
-std::vector<std::string> ReplicatedPragmas::statements() const {
-  std::vector<std::string> all;
-  for (std::size_t bit = 0; bit < replicated_pragmas.size(); ++bit) {
-    if (has_bit(changes_.changed, bit)) all.push_back(pragma_statement(changes_.on, bit));
-  }
-  return all;
-}
-
 std::uint32_t ReplicatedPragmas::read() {
   std::uint32_t found = 0;
   for (std::size_t bit = 0; bit < replicated_pragmas.size(); ++bit) {

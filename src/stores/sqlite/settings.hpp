@@ -45,8 +45,6 @@ class ReplicatedPragmas {
   // Whether sqlite3_db_config has changed legacy_alter_table or trusted_schema, the two pragmas that are also switches.
   [[nodiscard]] bool were_configured() const;
   [[nodiscard]] bool ignores_checks() const;
-  // The SQL statements that reproduce `changes()`.
-  [[nodiscard]] std::vector<std::string> statements() const;
 
  private:
   [[nodiscard]] std::uint32_t values() const { return (defaults_ & ~changes_.changed) | changes_.on; }

@@ -293,8 +293,7 @@ Replies SqliteDatabase::run_batch(std::span<const Command> commands, const Commi
   return commands_.run(commands, execute, commit_through);
 }
 
-std::unique_ptr<Dump> SqliteDatabase::dump(std::uint32_t format_level) {
-  if (format_level < 2) return std::make_unique<SqlDump>(options_.file, commands_.pragmas());
+std::unique_ptr<Dump> SqliteDatabase::dump(std::uint32_t /*format_level*/) {
   return std::make_unique<PageDump>(options_.file, commands_.pragmas().changes());
 }
 

@@ -103,7 +103,7 @@ class NodeGate : public ::testing::Test {
   }
 
   // Below format level 5 the gate is not recorded, so a member without one can run.
-  TestCluster cluster{3, [](NodeOptions& options) { options.founding_format = 4; }};
+  TestCluster cluster{3, [](NodeOptions& options) { options.internal.max_automatic_format = 4; }};
 };
 
 TEST_F(NodeGate, FollowerAcknowledgesEntryOnlyWithItsData) {

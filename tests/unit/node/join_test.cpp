@@ -18,30 +18,6 @@ TEST(Directories, NewClusterRecordsThemWithoutChangingTheMembersIndex) {
   EXPECT_TRUE(changed->ok()) << changed->text();
 }
 
-TEST(Directories, ClusterFoundedWithAnOlderVersionStaysAtItsLevel) {
-  TestCluster cluster(3, [](NodeOptions& options) {
-    options.start = Start::join_or_found;
-    if (options.raft.id == NodeId(3)) options.internal.newest_format = 1;
-  });
-  cluster.elect(1);
-  cluster.crash(3);
-  cluster.servers.at(3).options.internal.newest_format = newest_format;
-  cluster.start(3);
-  cluster.executor.advance(2s);
-  const auto changed = cluster.change(1, {{.id = NodeId(3), .priority = 7}});
-  cluster.run();
-  ASSERT_TRUE(changed->ok()) << changed->text();
-  EXPECT_EQ(cluster.node(1).status().members->format_level, 1u);
-  start_empty(cluster, 4);
-  const auto refused = cluster.change(2, {join_of(cluster, 4)});
-  cluster.run();
-  EXPECT_EQ(refused->code(), ErrorCode::wrong_version);
-
-  cluster.change(1, {}, {.cluster = {.format_level = format_with_directories}});
-  cluster.run();
-  EXPECT_EQ(member_at(cluster, 2, 3).directory, directory_of(cluster, 3));
-}
-
 // Version 0.2 reads the notes first, and leaves the directory alone if it cannot.
 TEST(Directories, NotesGetANewVersionBeforeTheFirstEntryOfLevelTwo) {
   TestCluster cluster(3, start_automatically);

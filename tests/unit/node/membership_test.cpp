@@ -256,7 +256,7 @@ TEST(SharedSettings, DecideWhenAForwardedCommandIsRepeated) {
 }
 
 TEST(ReturningId, InheritsNeitherFitnessNorFormats) {
-  TestCluster cluster(3, [](NodeOptions& options) { options.founding_format = 2; });
+  TestCluster cluster(3, [](NodeOptions& options) { options.internal.max_automatic_format = 2; });
   cluster.elect(1);
   const auto change = [&](std::vector<MemberChange> changes, const ChangeOptions& options = {}) {
     auto ended = cluster.change(1, std::move(changes), options);

@@ -26,14 +26,17 @@ struct Program {
   std::function<std::unique_ptr<LogStore>(Executor&)> make_log = {};  // in place of a log in memory
 };
 
-// Its state is the text of all commands. "v2..." needs version 2, "crash" throws, and "version" shows the cluster's.
+// Its state is the text of all commands. "v2..." needs version 2, "crash" throws, and "version" and "level" show the
+// cluster's.
 class ProgrammedMachine final : public SimpleMachine {
  public:
   explicit ProgrammedMachine(Program program) : program_(std::move(program)) {}
 
   Reply execute(const Command& command) override {
     if (command.text() == "crash") throw std::runtime_error("crashed");
-    text_ += command.text() == "version" ? "v" + std::to_string(command.version) : std::string(command.text());
+    text_ += command.text() == "version" ? "v" + std::to_string(command.version)
+             : command.text() == "level" ? std::to_string(command.format_level)
+                                         : std::string(command.text());
     lowest_level_ = std::min(lowest_level_, command.format_level);
     return text_;
   }

@@ -4,7 +4,6 @@
 namespace keel::test {
 namespace {
 
-using testing::EndsWith;
 using testing::HasSubstr;
 
 using Versions = Programs;
@@ -98,17 +97,6 @@ TEST_F(Versions, AJoinerThatIsTooOldStopsBeforeItAppliesANewCommand) {
   join(4);
   EXPECT_EQ(status(4).failure.value_or(Error{}).code, ErrorCode::wrong_version);
   EXPECT_EQ(machine(4).text(), "");
-}
-
-TEST_F(Versions, AtFormatLevelOneTheRefusalSaysHowToGoOn) {
-  start_all({.adjust = read_only_level_one});
-  start_all({.version = 2});
-  ASSERT_TRUE(submit(1, "old")->ok());
-  EXPECT_EQ(machine(1).lowest_level(), 1u);
-  EXPECT_THAT(submit(2, "v2")->text(), HasSubstr("format_level=2"));
-  node(1).change_members({}, {.cluster = {.format_level = 2}}, {});
-  wait(1s);
-  EXPECT_TRUE(submit(2, "v2")->ok());
 }
 
 // A caller may retry `no_leader`, and must not be told `wrong_version` by a cluster that is about to have the version.
@@ -271,17 +259,6 @@ TEST_F(Skipping, AMemberThatHadAppliedTheEntryIsFoundToDiffer) {
     start(id, skipping(index));
   wait(5s);
   EXPECT_NE(status(1).differs_at, Index());
-}
-
-TEST_F(Skipping, WorksInAClusterThatStillHasFormatLevelOne) {
-  const Index index = poison({.adjust = read_only_level_one});
-  for (const std::uint64_t id : {1, 2, 3})
-    start(id, skipping(index));
-  wait(5s);
-  node(1).change_members({}, {.cluster = {.format_level = 2}}, {});
-  wait(3s);
-  ASSERT_TRUE(submit(1, "c")->ok());
-  EXPECT_THAT(machine(1).text(), EndsWith("abc"));
 }
 
 }  // namespace

@@ -23,7 +23,7 @@ TEST(RecipesAtLevelTwo, AreRefusedUntilTheLevelIsRaised) {
                          .directory = folder.path() / "shop"};
   options.start = Start::new_cluster;
   options.log = [](const LogLine&) {};
-  options.tune = [](ReplicaSettings& settings) { settings.node.founding_format = 2; };
+  options.tune = [](ReplicaSettings& settings) { settings.node.internal.max_automatic_format = 2; };
   RecipeMachine machine;
   Replica replica = Replica::open(options, machine).value();
   const Recipes recipes(replica, machine);

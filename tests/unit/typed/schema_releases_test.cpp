@@ -211,7 +211,7 @@ TEST_F(TypedReleases, UseUnmarkedPartsOfTheStateWithAnyCommand) {
 TEST_F(TypedReleases, RecordTheirSchemaWhenTheFormatLevelRises) {
   for (const std::uint64_t id : {1u, 2u, 3u}) {
     Program program = release<OldShopMachine>();
-    program.adjust = [](NodeOptions& options) { options.founding_format = 3; };
+    program.adjust = [](NodeOptions& options) { options.internal.max_automatic_format = 3; };
     start(id, program);
   }
   lead(1);

@@ -31,7 +31,7 @@ class UnreadableCommands : public testing::Test {
     for (std::uint64_t member = 1; member <= size; ++member)
       options.members[member] = "127.0.0.1:" + std::to_string(ports_.at(member - 1).number());
     options.closing_snapshot_time = Duration();  // each start replays, as after a kill
-    options.tune = [level](ReplicaSettings& settings) { settings.node.founding_format = level; };
+    options.tune = [level](ReplicaSettings& settings) { settings.node.internal.max_automatic_format = level; };
     return Replica::open(std::move(options), machine).value();
   }
 

@@ -13,13 +13,8 @@ TEST(FormatLevelAdvice, IsEmptyFromTheNewestLevelOn) {
   EXPECT_THAT(advice_on_format_level(keel::newest_format + 1), testing::IsEmpty());
 }
 
-TEST(FormatLevelAdvice, NamesEachHigherLevelAndNoOther) {
-  for (int own = 1; own < keel::newest_format; ++own) {
-    for (int level = 1; level <= keel::newest_format; ++level) {
-      const auto names_level = testing::Contains(testing::StartsWith("  level " + std::to_string(level) + ": "));
-      EXPECT_EQ(testing::Value(advice_on_format_level(own), names_level), level > own) << own << " " << level;
-    }
-  }
+TEST(FormatLevelAdvice, IsEmptyAtALevelThatTheLeaderIsAboutToRaise) {
+  EXPECT_THAT(advice_on_format_level(keel::oldest_served_format - 1), testing::IsEmpty());
 }
 
 TEST(FormatLevelAdvice, IsInTheManualForTheLevelOfThePreviousRelease) {

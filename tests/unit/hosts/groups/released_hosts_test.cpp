@@ -76,7 +76,7 @@ class ReleasedHost : public testing::Test {
     host.close();
     expect_whole(open());
   }
-  void expect_whole_at(std::uint32_t level) const {
+  void expect_whole_at_level_four() const {
     Host host = open();
     expect_whole(host);
     EXPECT_EQ(host.create_group({.id = 3, .voters = {1}}, patient).get().error().code, ErrorCode::exists);
@@ -85,7 +85,7 @@ class ReleasedHost : public testing::Test {
     EXPECT_EQ(count_of(host, 6, "a"), "60");
     EXPECT_EQ(host.group(6)->status().get().value().timers, 1u);
     for (const std::uint64_t group : {1, 2, 4, 5, 6})
-      EXPECT_EQ(level_of(host, group), level) << "group " << group;
+      EXPECT_EQ(level_of(host, group), 4u) << "group " << group;
   }
 
   TemporaryDirectory folder_;
@@ -107,19 +107,17 @@ class ReleasedHostOf060 : public ReleasedHost {
   ReleasedHostOf060() : ReleasedHost("0.6.0") {}
 };
 
-TEST_F(ReleasedHost, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_directories); }
-TEST_F(ReleasedHostOfLevel3, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_histories); }
-TEST_F(ReleasedHostOfLevel4, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(4); }
-TEST_F(ReleasedHostOf060, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(4); }
+TEST_F(ReleasedHost, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(;
+}
+TEST_F(ReleasedHostOfLevel3, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(;
+}
+TEST_F(ReleasedHostOfLevel4, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(;
+}
+TEST_F(ReleasedHostOf060, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(;
+}
 
-TEST_F(ReleasedHostOfLevel3, TakesAFloorForAGroupOnceItIsRaised) {
-  Host host = open();
-  const NewGroup group{.id = 5, .voters = {1}, .min_election_voters = 1};
-  const auto refused = host.create_group(group, patient).get();
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::wrong_version);
-  ASSERT_NO_FATAL_FAILURE(raise_level(host));
-  EXPECT_TRUE(host.create_group(group, patient).get());
+TEST_F(ReleasedHostOfLevel3, TakesAFloorForAGroupAtOnce) {
+  EXPECT_TRUE(open().create_group({.id = 5, .voters = {1}, .min_election_voters = 1}, patient).get());
 }
 
 TEST_F(ReleasedHost, SurvivesADamagedBlockInEachOldSegmentAfterItsFirstStart) {

@@ -38,22 +38,16 @@ class ReleasedSplit : public testing::Test {
   std::array<ReservedPort, 3> ports_;
 };
 
-TEST_F(ReleasedSplit, ServesWithoutTheMissingHostAndTakesTheLevelOfTheCatalogueWithIt) {
+TEST_F(ReleasedSplit, TakesTheLevelOfTheCatalogueBeforeACommandAlthoughAHostIsMissing) {
   const Host first = open(1);
   const Host second = open(2);
   expect_whole(first);
   expect_whole(second);
+  const Group child = group_of(first, 2);
+  ASSERT_TRUE(child.submit("n", {.timeout = patience}).get());
+  EXPECT_EQ(child.status().get().value().members->format_level, 4u) << "the way back to 0.6 must stay open";
 
-  const Host third = open(3);
-  expect_whole(third);
-  const Group child = group_of(third, 2);
-  std::uint32_t level = format_with_directories;
-  while (level == format_with_directories) {
-    (void)child.submit("n", {.timeout = patience}).get();  // only wakes the group
-    level = child.status().get().value().members->format_level;
-  }
-  EXPECT_EQ(level, 4u) << "the way back to 0.6 must stay open";
-  expect_whole(third);
+  expect_whole(open(3));
 }
 
 }  // namespace

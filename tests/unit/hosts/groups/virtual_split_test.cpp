@@ -313,7 +313,6 @@ TEST_P(DisputedSplit, TheWarningOfAPausedParentNamesItsSplit) {
   EXPECT_THAT(list(1).groups.at(0).problem.value_or(Error()).message, HasSubstr("paused until its split"));
 }
 
-// A child stays at format level 2 until it has heard from all its members.
 TEST_P(DisputedSplit, AChildWithADeadHostSurvivesMachinesThatThrow) {
   begin();
   kill(3);

@@ -66,9 +66,12 @@ TEST_F(FoundingTest, AFailedReadChangesNothing) {
   EXPECT_TRUE(node->runs());
 }
 
-TEST_F(FoundingTest, AMachineThatIsPastTheEntryDoesNotWaitForTheFounding) {
+TEST_F(FoundingTest, AMachineThatIsPastTheEntryWaitsForTheFoundingOnlyWhileItIsRead) {
   options.start = Start::new_cluster;
   start({.last = 9, .applied = 9});
+  ASSERT_TRUE(recalls());
+  EXPECT_TRUE(founding().is_in_progress()) << "the entry may name a level";
+  log.reads.back().done(std::vector<Entry>());
   EXPECT_FALSE(founding().is_in_progress());
 }
 

@@ -397,20 +397,6 @@ TEST_F(Operations, TheLargestListSurvivesSnapshotsJoiningRestartsAndARestore) {
   EXPECT_TRUE(access_of(restored) == full);
 }
 
-TEST_F(Operations, AtFormatLevelOneThereIsTlsButNoUsers) {
-  const auto as_of_level_one = [](ReplicaOptions& options) {
-    add_tuning(options, [](ReplicaSettings& settings) { settings.node.internal.newest_format = 1; });
-  };
-  found(2, as_of_level_one);
-  EXPECT_EQ(change_user(servers_[0], {.name = "ann", .role = UserRole::read}).error().code, ErrorCode::wrong_version);
-  Server& added = add_server(3, 0);
-  as_of_level_one(added.options);
-  start(added);
-  ASSERT_TRUE(run_until([&] { return added.log.contains("has a vote"); })) << logs();
-  command(servers_[0], "/members", R"({"changes":"3 none"})");
-  EXPECT_EQ(status_of(servers_[0]).members->format_level, 1u);
-}
-
 TEST_F(Operations, AMistypedAddressIsCorrectedOverTls) {
   Server& first = add_server(1, 3);
   Server& second = add_server(2, 3);

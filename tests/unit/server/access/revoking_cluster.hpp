@@ -31,7 +31,7 @@ class RevokingCluster : public VirtualCluster {
   ~RevokingCluster() override { kill_all(); }
 
   static void at_level_two(ReplicaOptions& options) {
-    add_tuning(options, [](ReplicaSettings& settings) { settings.node.founding_format = 2; });
+    add_tuning(options, [](ReplicaSettings& settings) { settings.node.internal.max_automatic_format = 2; });
   }
   // A leader that is cut off gets a command, which waits until that node follows a leader that has removed the user.
   void send_to_deposed_leader(const std::function<void(Server&, const Who&)>& send) {

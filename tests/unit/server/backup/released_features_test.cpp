@@ -14,7 +14,7 @@ class ReleasedFeatures : public Clusters,
  protected:
   ReleasedFeatures() {
     const auto& [release, kind] = GetParam();
-    level_ = release.format_level;
+    level_ = std::max(release.format_level, oldest_served_format);
     store_ = kind.store;
     wrapper_ = kind.wrapper;
     unpack_golden(release.version, "features", path(""));
@@ -59,7 +59,7 @@ class ReleasedFeatures : public Clusters,
   std::map<std::string, Index> names_;
 };
 
-TEST_P(ReleasedFeatures, AreWholeAtTheirOwnFormatLevelAndAtTheNewest) {
+TEST_P(ReleasedFeatures, AreWholeAtLevelFourAndAtTheNewest) {
   ASSERT_TRUE(saved_.contains("(fired-saved)") && last_.contains("(fired-logged)"));
   auto opened = started(options("released"));
   expect_whole(*opened, level_);

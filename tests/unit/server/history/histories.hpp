@@ -277,14 +277,15 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public ReplicaFa
     server.options.clients = {.listen = server.address(7201),
                               .answer = [&server](std::string_view) { return server.files.text; },
                               .token_file = "token"};
-    add_tuning(server.options,
-               [level = GetParam()](ReplicaSettings& settings) { settings.node.founding_format = level; });
+    add_tuning(server.options, [level = GetParam()](ReplicaSettings& settings) {
+      settings.node.internal.max_automatic_format = level;
+    });
   }
 
   sim::Computer users_computer_{environment_, "10.1.0.1", sim::Random(99)};
   std::deque<Caller> callers_;
 };
 
-inline auto format_levels() { return testing::Values(std::uint16_t{2}, std::uint16_t{3}); }
+inline auto format_levels() { return testing::Values(oldest_served_format, newest_format); }
 
 }  // namespace keel::test

@@ -70,7 +70,7 @@ class LostEnd : public Histories {
  private:
   std::map<const Server*, std::shared_ptr<LogImage>> images_;
 };
-INSTANTIATE_TEST_SUITE_P(Level, LostEnd, testing::Values(std::uint16_t{3}));
+INSTANTIATE_TEST_SUITE_P(Level, LostEnd, testing::Values(newest_format));
 
 TEST_P(LostEnd, OfAKilledProcessIsKnownToTheLastEntry) {
   const Cluster cluster = found_with_stores({1, 2, 3});
@@ -317,7 +317,7 @@ class RolledBackPeer : public LostEnd {
 
   Cluster cluster_;
 };
-INSTANTIATE_TEST_SUITE_P(Level, RolledBackPeer, testing::Values(std::uint16_t{3}));
+INSTANTIATE_TEST_SUITE_P(Level, RolledBackPeer, testing::Values(newest_format));
 
 TEST_P(RolledBackPeer, StopsANodeWhoseFilesHaveTheLostCommands) {
   kind_.is_on_disk = true;

@@ -28,7 +28,6 @@ class OldFiles : public Histories {
   void expect_refusal_beside_the_new_log() {
     const TapeFiles old = recover_and_diverge();
     serve({heir_});
-    if (GetParam() < format_with_histories) return;
     heir_->stop();
     const TapeFiles own = std::exchange(heir_->files, old);
     const Result<void> started = try_start(*heir_);
@@ -129,10 +128,10 @@ TEST_P(OldFiles, AMachineThatStoresItsHistoryIsRefusedInAnother) {
   expect_refusal_beside_the_new_log();
 }
 
-TEST_P(OldFiles, ADurableMachineStoresItsHistoryByItselfFromLevelThreeOn) {
+TEST_P(OldFiles, ADurableMachineStoresItsHistoryByItself) {
   kind_ = {.has_snapshots = false, .is_on_disk = true, .stores_values = true};
   expect_refusal_beside_the_new_log();
-  EXPECT_EQ(heir_->files.values.empty(), GetParam() < format_with_histories);
+  EXPECT_FALSE(heir_->files.values.empty());
 }
 
 using RecoveryIntoAStore = Histories;

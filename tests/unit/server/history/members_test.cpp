@@ -163,16 +163,12 @@ TEST_P(RepeatedRestore, OneRestoreStaysOneClusterWhoeverCrashesDuringItsFirstEle
   }
 }
 
-TEST_P(RepeatedRestore, KeepsTheFormatLevelAndRecordsItsSourceFromLevelThreeOn) {
+TEST_P(RepeatedRestore, KeepsTheFormatLevelAndRecordsItsSource) {
   const Cluster all = restored({1, 2, 3});
   serve(all);
   const Configuration& source = *backup_.info.snapshot.base.configuration;
   const Configuration& members = *all[1]->node().status().members;
   EXPECT_EQ(members.format_level, GetParam());
-  if (GetParam() < format_with_histories) {
-    EXPECT_EQ(members.history, HistoryRecord());
-    return;
-  }
   EXPECT_EQ(members.history, all[0]->node().history());
   EXPECT_NE(source.history.id.number, 0u);
   EXPECT_EQ(members.history.parent, source.history.id.number);

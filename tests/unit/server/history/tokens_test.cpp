@@ -46,7 +46,7 @@ class Tokens : public Histories {
   Backup backup_;
   LogPosition last_;
 };
-INSTANTIATE_TEST_SUITE_P(Level, Tokens, testing::Values(std::uint16_t{2}, std::uint16_t{4}, newest_format));
+INSTANTIATE_TEST_SUITE_P(Level, Tokens, format_levels());
 
 TEST_P(Tokens, RiseWithEachRestoreOfTheSameBackup) {
   for (int round = 0; round < 2; ++round) {
@@ -77,9 +77,7 @@ TEST_P(Tokens, RiseWhenAnOlderBackupFollowsANewerOne) {
   const Cluster second = restored(newer, {2});
   expect_higher_tokens(second);
   stop(second);
-  // Below level 3 a restore of a restore is ahead of the clock, because its term must show that it is newer.
-  const bool is_ahead = GetParam() < format_with_histories;
-  expect_higher_tokens(restored(backup_, {3}, is_ahead ? FencingOptions{.above = last_.index} : FencingOptions()));
+  expect_higher_tokens(restored(backup_, {3}, FencingOptions()));
 }
 
 TEST_P(Tokens, RiseWhileAllClocksAreFarBehindTheBackup) {

@@ -113,7 +113,7 @@ class SlowSaves : public testing::Test, public ReplicaFarm<SavingServer>, privat
     client::Dispatcher::Options client{.servers = {}, .exactly_once = false, .seed = 1};
     start_founders(size, [&](ReplicaOptions& options) {
       options.release = release;
-      add_tuning(options, [level](ReplicaSettings& settings) { settings.node.founding_format = level; });
+      add_tuning(options, [level](ReplicaSettings& settings) { settings.node.internal.max_automatic_format = level; });
       client.servers.push_back(options.clients.listen);
     });
     client_ = std::make_unique<client::Connector>(

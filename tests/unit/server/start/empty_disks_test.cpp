@@ -222,7 +222,8 @@ TEST(EmptySoleFounder, ReturnsToTheJoinersThatItsOptionsLack) {
        {std::pair(Start::join_or_found, newest_format), std::pair(Start::join_or_found, format_with_schemas),
         std::pair(Start::new_cluster, newest_format)}) {
     Fleet fleet(ServerKind::replica, 1);
-    add_tuning(fleet.at(1).options, [level](ReplicaSettings& settings) { settings.node.founding_format = level; });
+    add_tuning(fleet.at(1).options,
+               [level](ReplicaSettings& settings) { settings.node.internal.max_automatic_format = level; });
     fleet.at(1).options.join_through.clear();
     fleet.at(1).options.start = way;
     ASSERT_TRUE(fleet.start({1}) && fleet.becomes_whole() && fleet.write(1, 7));

@@ -1,4 +1,4 @@
-// Snapshots in both formats, and digests.
+// Snapshots and digests.
 #include <malloc.h>
 
 #include <cstdlib>
@@ -27,13 +27,13 @@ class SqliteSnapshots : public test::SqlFixture {
   }
 };
 
-class SqliteBothFormats : public SqliteSnapshots, public testing::WithParamInterface<std::uint32_t> {
+class SqliteAtBothLevels : public SqliteSnapshots, public testing::WithParamInterface<std::uint32_t> {
  protected:
-  SqliteBothFormats() { level_ = GetParam(); }
+  SqliteAtBothLevels() { level_ = GetParam(); }
 };
-INSTANTIATE_TEST_SUITE_P(Level, SqliteBothFormats, testing::Values(1u, 2u));
+INSTANTIATE_TEST_SUITE_P(Level, SqliteAtBothLevels, testing::Values(1u, 2u));
 
-TEST_P(SqliteBothFormats, ACopyGoesOnAlike) {
+TEST_P(SqliteAtBothLevels, ACopyGoesOnAlike) {
   ASSERT_EQ(sql("CREATE TABLE sum(n)\nINSERT INTO sum VALUES(100)\n"
                 "CREATE TRIGGER z AFTER INSERT ON t BEGIN UPDATE sum SET n = n * 2; END\n"
                 "CREATE TRIGGER a AFTER INSERT ON t BEGIN UPDATE sum SET n = n + 5; END\n"
@@ -52,7 +52,7 @@ TEST_P(SqliteBothFormats, ACopyGoesOnAlike) {
   EXPECT_EQ(other->sql(next), "210 40 hidden|null|1 -3 77 0[CHECK constraint failed: at >= CURRENT_TIMESTAMP]");
 }
 
-TEST_P(SqliteBothFormats, HasNothingOfTheLogAndTheReceiverKeepsItsOwn) {
+TEST_P(SqliteAtBothLevels, HasNothingOfTheLogAndTheReceiverKeepsItsOwn) {
   options_.prepare = [](sqlite3* db) -> Result<void> {
     sqlite3_exec(db, "PRAGMA secure_delete = OFF", nullptr, nullptr, nullptr);
     return {};
@@ -80,7 +80,7 @@ TEST_P(SqliteBothFormats, HasNothingOfTheLogAndTheReceiverKeepsItsOwn) {
   EXPECT_FALSE(std::filesystem::exists(directory_.path() / "other.db-restore"));
 }
 
-TEST_P(SqliteBothFormats, ReplacesEverythingThatTheReceiverHad) {
+TEST_P(SqliteAtBothLevels, ReplacesEverythingThatTheReceiverHad) {
   const auto other = open("copy.db");
   other->level = 2;
   ASSERT_EQ(
@@ -110,21 +110,6 @@ TEST_F(SqliteSnapshots, PagesNeedNoCodeOfTheApplication) {
   EXPECT_EQ(other->sql("SELECT id FROM t WHERE twice(a) = 8\nSELECT * FROM names\nSELECT rowid FROM words('hen')\n"
                        "SELECT id FROM box WHERE low < 2\nPRAGMA integrity_check"),
             "1 b a 2 3 ok");
-}
-
-TEST_F(SqliteSnapshots, Level1SaysWhenStatementsCannotRebuildTheDatabase) {
-  options_.prepare = test::add_extensions;
-  use_level(1);
-  for (const char* const statement :
-       {"CREATE VIRTUAL TABLE words USING fts5(a)", "CREATE INDEX doubled ON t(twice(a))"}) {
-    const auto life = open(std::to_string(std::string_view(statement).size()));
-    ASSERT_EQ(life->sql(statement), "");
-    const Error why = life->save().error();
-    EXPECT_EQ(why.code, ErrorCode::wrong_version);
-    EXPECT_THAT(why.message, HasSubstr("raise the format level"));
-    life->level = 2;
-    EXPECT_TRUE(life->save());
-  }
 }
 
 SnapshotBytes golden_snapshot(const char* name) {
@@ -238,11 +223,11 @@ class MeasuredSource final : public SnapshotSource {
   std::size_t& peak_;
 };
 
-// KEEL_SQLITE_MIB sets the size. At level 2 half of it is one row.
-TEST_P(SqliteBothFormats, MemoryDoesNotGrowWithTheState) {
+// KEEL_SQLITE_MIB sets the size. Half of it is one row.
+TEST_F(SqliteSnapshots, MemoryDoesNotGrowWithTheState) {
   const char* const wanted = std::getenv("KEEL_SQLITE_MIB");
   const int mebibytes = wanted == nullptr ? 32 : std::stoi(wanted);
-  const int in_one_row = level_ >= 2 ? mebibytes / 2 : 0;
+  const int in_one_row = mebibytes / 2;
   sql(fmt::format(
       "CREATE TABLE big(a, b)\nCREATE INDEX by_b ON big(b)\nCREATE TABLE huge AS SELECT zeroblob({} << 20) AS b",
       in_one_row));
