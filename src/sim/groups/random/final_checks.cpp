@@ -87,13 +87,14 @@ void check_whole_log(HostSite& site, const ListedGroup& group) {
 }
 
 // A group keeps two snapshots and the log since the older one, and the shared log takes up to twice what the groups
-// need. Segments that are spare, partly used or not yet worth cleaning come on top.
+// need. After a restart, a group that records results may keep as much log again for its program: see Retention.
+// Segments that are spare, partly used or not yet worth cleaning come on top.
 std::string why_too_large(HostSite& site, std::uint64_t id) {
   std::uint64_t allowed = 10 * site.server(id).options.segment_bytes;
   std::uint64_t log_bytes = 0;
   for (const auto& group : site.replicas_on(id)) {
     if (const CounterMachine* const counters = counters_in(group->machine().own())) {
-      allowed += (64u << 10) + 8 * counters->stored_bytes();
+      allowed += (64u << 10) + ((group->records_results() ? 12 : 8) * counters->stored_bytes());
       continue;
     }
     if (!group->node()->snapshots().empty())
