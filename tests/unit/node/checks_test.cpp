@@ -223,7 +223,10 @@ TEST_F(Checks, IncludeTheTableOfSessions) {
 TEST_F(Checks, NeedFormatLevelTwo) {
   start_all({.adjust = read_only_level_one});
   network().log = true;
-  start_all({.adjust = [](NodeOptions& options) { options.check_interval = 1s; }});
+  start_all({.adjust = [](NodeOptions& options) {
+    options.start.reset();  // so that nobody raises the level
+    options.check_interval = 1s;
+  }});
   const Index last = status(1).raft.last;
   EXPECT_THAT(verify(1), StartsWith("wrong_version"));
   wait(5s);

@@ -82,6 +82,9 @@ TEST_F(ProposerTest, CommandsGoOnAsSoonAsTheClusterIsFounded) {
   wait();
   jobs().founding.learn(5);
   run(proposer());
+  EXPECT_EQ(resumed, 0) << "that founding names no format level";
+  configure([](Configuration& next) { next.format_level = oldest_served_format; });
+  run(proposer());
   EXPECT_EQ(resumed, 1);
 }
 
