@@ -17,8 +17,8 @@ struct LevelGain {
 
 // Add a row for everything that waits for the newest level, here and in docs/guide/upgrades.md.
 constexpr std::array level_gains{
-    LevelGain{5, "the configuration records the gate, so a member without it does not start"},
-    LevelGain{5, "members call the first members' ports for peers, so that empty ones found no second cluster"},
+    LevelGain{5, "if your program keeps files outside the log, a member without its gate does not start"},
+    LevelGain{5, "members keep empty first members from bootstrapping a second cluster"},
 };
 static_assert(level_gains.back().level == keel::newest_format, "say what the new format level brings");
 

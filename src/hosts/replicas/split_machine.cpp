@@ -229,8 +229,7 @@ void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const 
   });
 }
 
-// A machine that throws has refused too, but may have changed its state. Below format level 3 it fails instead, because
-// one refusal would delete a child that hosts of version 0.3 may be serving.
+// A machine that throws has refused too, but may have changed its state.
 void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth) {
   using State = Result<std::unique_ptr<SnapshotSource>>;
   Attempt attempt{.index = birth.position.index};

@@ -31,7 +31,11 @@ Result<void> PeerFormats::check(std::uint32_t level) const {
     const auto heard = formats_.find(id);
     if (id == options.raft.id || level == 1) continue;
     if (heard == formats_.end() || heard->second.added != raft.configurations().current()->find(id)->added) {
-      return fail(ErrorCode::wrong_version, fmt::format("node {} has not said yet which formats it reads", id.value()));
+      return fail(
+          ErrorCode::wrong_version,
+          fmt::format(
+              "node {} has not said yet which formats it reads: start it with this release, replace it, or remove it",
+              id.value()));
     }
     if (heard->second.newest < level) return too_old(id, heard->second.newest);
   }

@@ -101,7 +101,7 @@ void Snapshotter::save_if_due() {
   }
   node.steady().end();
   ask_policy_again_ = {};
-  // A snapshot does not contain the founding. A cluster that is restored from an earlier one would stay at level 1.
+  // A snapshot does not contain the founding. A cluster that is restored from an earlier one would lack its level.
   if (!founding.is_ahead_of_machine()) return save_snapshot();
   room.failed_otherwise();  // the snapshot now waits for entries, so they must not wait for the snapshot
   if (raft.leader() == nobody) end_all({ErrorCode::no_leader, "the cluster is being founded; try again"});

@@ -319,7 +319,7 @@ void Admin::watch_connections() {
   });
 }
 
-// A node may get the entry that removes it, and never hear that the entry is committed. It then helps no majority either.
+// A node may get the entry that removes it, and never hear that the entry is committed.
 bool Admin::is_held_out() const {
   const Raft& raft = node_.raft();
   return raft.leader() == nobody && keel::is_held_out(*raft.configurations().current(), raft.options().id) &&

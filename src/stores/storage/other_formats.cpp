@@ -42,7 +42,7 @@ std::unexpected<Error> needs_upgrade() {
   return fail(
       ErrorCode::wrong_version,
       "this data directory was written by Keel 0.1: stop all nodes of the cluster, and convert the directory of "
-      "each with `keelctl upgrade DIR` (docs/guide/upgrades.md)");
+      "each with `keelctl upgrade DIR` (docs/guide/old-releases.md)");
 }
 
 std::unexpected<Error> unfinished_upgrade() {

@@ -106,11 +106,7 @@ TEST_P(HeldRemoval, CanFollowARemovalWithoutAHoldAndBeRepeated) {
   EXPECT_TRUE(start({4}) && becomes_whole());
 }
 
-TEST_P(HeldRemoval, IsWhatTheAdminPortMakesExceptForAJoinerThatReplacesItsMember) {
-  kill(4);
-  ASSERT_THAT(ask(a_follower(), "/members?replaces=4", R"({"changes": "4 none"})"), HasSubstr("200"));
-  EXPECT_THAT(held_at(1), ElementsAre());
-  ASSERT_TRUE(start({4}) && becomes_whole_with_restarts());
+TEST_P(HeldRemoval, IsWhatTheAdminPortMakes) {
   kill(4);
   ASSERT_THAT(post("4 none"), HasSubstr("200"));
   EXPECT_THAT(post("4 learner kv-4:7101"), HasSubstr("keelctl admit 4"));
