@@ -107,14 +107,10 @@ class ReleasedHostOf060 : public ReleasedHost {
   ReleasedHostOf060() : ReleasedHost("0.6.0") {}
 };
 
-TEST_F(ReleasedHost, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(;
-}
-TEST_F(ReleasedHostOfLevel3, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(;
-}
-TEST_F(ReleasedHostOfLevel4, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(;
-}
-TEST_F(ReleasedHostOf060, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(;
-}
+TEST_F(ReleasedHost, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(); }
+TEST_F(ReleasedHostOfLevel3, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(); }
+TEST_F(ReleasedHostOfLevel4, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(); }
+TEST_F(ReleasedHostOf060, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(); }
 
 TEST_F(ReleasedHostOfLevel3, TakesAFloorForAGroupAtOnce) {
   EXPECT_TRUE(open().create_group({.id = 5, .voters = {1}, .min_election_voters = 1}, patient).get());
