@@ -78,11 +78,13 @@ void RangePolls::read(Pending& pending, std::size_t place) {
   const client::PolledRange& range = pending.poll.ranges[place];
   pending.reading.emplace(place, executor_.now());
   const std::size_t shares = std::min(pending.reading.size() + pending.unread.size(), reads_per_poll);
-  ask_(read_of(range.group, range.from, std::max<std::size_t>(pending.poll.max_bytes / shares, 1), Duration()),
-       [this, weak = pending.weak_from_this(), place](client::Answer answer) {
-         const auto alive = weak.lock();
-         if (alive != nullptr && alive->reply) take_read(*alive, place, std::move(answer));
-       });
+  client::Request request =
+      read_of(range.group, range.from, std::max<std::size_t>(pending.poll.max_bytes / shares, 1), Duration());
+  request.id = Random(pending.id).next();  // chooses the voter that a host without a replica names
+  ask_(std::move(request), [this, weak = pending.weak_from_this(), place](client::Answer answer) {
+    const auto alive = weak.lock();
+    if (alive != nullptr && alive->reply) take_read(*alive, place, std::move(answer));
+  });
 }
 
 void RangePolls::take_read(Pending& pending, std::size_t place, client::Answer answer) {

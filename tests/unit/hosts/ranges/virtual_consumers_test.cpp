@@ -326,6 +326,21 @@ TEST_P(ConsumersOfManyRanges, NeedOneConnectionToEachHostAndGetACommandAtOnce) {
     EXPECT_THAT(ask(id, "/metrics"), testing::ContainsRegex("\nkeel_clients(\\{[^}]*\\})? [012]\n")) << id;
 }
 
+TEST_P(RangeConsumers, AreNotAlwaysSentToTheSameReplicaThatIsCutOff) {
+  found(4, with_ranges());
+  ASSERT_TRUE(create(new_range(1, {}, {1, 3, 4})));
+  client_ = &add_client(true);
+  for (const std::uint64_t other : {3, 4}) {
+    environment().fabric.cut(address_of(1), address_of(other));
+    environment().fabric.cut(address_of(other), address_of(1));
+  }
+  run_for(10s);
+  ASSERT_EQ(run(3, 1, "set a 1"), "");
+  KeyConsumer consumer = follow({});
+  EXPECT_EQ(take_all(consumer), "");
+  EXPECT_EQ(got_, (Values{{"a", " 1"}}));
+}
+
 TEST_P(RangeConsumers, LeaveAHostWhoseThreadIsBlocked) {
   if (GetParam() == 1) GTEST_SKIP() << "the host has no loops of its own";
   begin();
