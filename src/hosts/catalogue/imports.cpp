@@ -59,7 +59,8 @@ void Imports::run() {
 
 // A state of a higher format level could reach a host that cannot read it. A repeated import keeps its position.
 Result<LogPosition> Imports::first_position(const LogBase& backup, const Order& order) const {
-  const std::uint32_t own = catalogue_.configurations().current()->format_level;
+  const std::uint32_t own =
+      std::max<std::uint32_t>(catalogue_.configurations().current()->format_level, oldest_served_format);
   if (const std::uint32_t level = backup.configuration->format_level; level > own) {
     return fail(
         ErrorCode::wrong_version,

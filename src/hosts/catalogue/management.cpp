@@ -340,9 +340,7 @@ Result<void> Management::check(const Request& request) const {
   }
   KEEL_TRY(needs_.catalogue.check_not_retired(request));
   KEEL_TRY(check_zones(request));
-  const Raft& raft = needs_.catalogue_raft;
-  if (request.min_election_voters != 0)
-    KEEL_TRY(check_floor(request, raft.configurations().at(std::max(raft.commit(), Index(1)))->format_level));
+  KEEL_TRY(check_floor(request, oldest_served_format));
   // A repetition or an import keeps its bounds, which may be older than `prefix_bytes`.
   if (request.kind == Request::Kind::create && request.range && needs_.catalogue.find(request.group) == nullptr) {
     KEEL_TRY(check_keeps_prefix(request.range->begin, needs_.options));
