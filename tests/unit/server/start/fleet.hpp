@@ -216,8 +216,8 @@ class Fleet : public ReplicaFarm<FleetServer> {
   std::string ask(std::uint64_t id, std::string_view target, std::optional<std::string_view> body = {}) {
     sim::Computer computer(environment_, "10.99.0.1", sim::Random(1));
     sim::SimPlatform platform(computer);
-    const auto reply = call_admin(
-        platform, {{at(id).computer.host, "9101", body ? std::string(sim::simulated_token) : ""}}, target, body, 5s);
+    const auto reply =
+        call_admin(platform, {{at(id).computer.host, "9101", std::string(sim::simulated_token)}}, target, body, 5s);
     return reply ? fmt::format("{} {}", reply->status, reply->body) : reply.error().message;
   }
 
