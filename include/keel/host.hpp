@@ -192,8 +192,8 @@ class Host {
 
   // Errors: `exists` (another group has or had this id), `invalid` (id, voters or data), `overloaded`
   // (HostOptions::max_groups). With placement also `invalid` (two voters share a zone, or there are too few zones) and
-  // `no_quorum` (too few hosts are up). For a range also `exists` (another range has some of its keys), `invalid` (no
-  // HostOptions::ranges) and `wrong_version` (the format level is below 3).
+  // `no_quorum` (too few hosts are up). For a range also `exists` (another range has some of its keys) and `invalid` (no
+  // HostOptions::ranges).
   [[nodiscard]] std::future<Result<void>> create_group(NewGroup group, CallOptions options = management_call);
   // Creates a group with the state in a backup of a group or of a Replica: the machine's, and its timers and sessions.
   // This host must be among the voters. The group continues at a higher position. Done when all voters have it;

@@ -141,7 +141,7 @@ typedef struct keel_command {
 // Sets a timer, or replaces the one with this id. When the log's time has reached `time_ms`, `execute` gets a command
 // with this id and data: once, at the same index on every replica. Call it while `execute` has `command`. These errors
 // are the same on every replica, and change nothing: KEEL_INVALID (empty id), KEEL_TOO_LARGE, KEEL_OVERLOADED,
-// KEEL_WRONG_VERSION (format level 1).
+// KEEL_WRONG_VERSION (a command of format level 1).
 keel_error* keel_command_schedule(const keel_command* command, const void* id, size_t id_size, int64_t time_ms,
                                   const void* data, size_t size);
 // Removes the timer with this id. Returns 1, or 0 if there is none or an argument is invalid.

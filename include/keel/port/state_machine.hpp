@@ -215,7 +215,7 @@ class StateMachine {
   // For Keel's own machines.
   //
   // The cluster's format level at the last applied entry. Called before each `snapshot`, which must then write only
-  // what every release that reads this level can load.
+  // what release 0.6 can load, unless the level is above 4.
   virtual void use_format_level(std::uint32_t level) { (void)level; }
   // What a leader puts into an entry that opens a session, from format level 2 on.
   [[nodiscard]] virtual std::string session_terms() const { return {}; }

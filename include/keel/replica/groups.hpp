@@ -262,7 +262,7 @@ struct PlacementStatus {
   std::vector<std::uint64_t> dead = {};     // hosts that have been down for PlacementOptions::dead_after
   std::vector<std::uint64_t> leaving = {};  // hosts that are being emptied
   // `no_quorum`: too many hosts are down. `overloaded`: no host can take a replica. `timed_out`: a move takes very
-  // long. `conflict`: the hosts' options differ. `wrong_version`: the format level is below 3.
+  // long. `conflict`: the hosts' options differ.
   std::optional<Error> problem = {};
   std::string warning = {};  // set if the catalogue would lose its majority with one zone
 };

@@ -20,7 +20,7 @@ namespace keel {
 // If `sessions` is set and the old cluster had none, the new one gets an empty table of sessions. All members need the
 // same value.
 //
-// The cluster has the file's format level and machine version. Its first leader chooses a much higher index and term
+// The cluster has the file's machine version, and its format level if that is at least 4. Its first leader chooses a much higher index and term
 // (FencingOptions). Each member then copies its snapshot to that position, and StateMachine::restore is called again with
 // that index.
 //
