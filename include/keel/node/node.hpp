@@ -176,9 +176,10 @@ struct NodeOptions {
   // state machines may rely on a time that never goes back.
   bool let_time_go_back = false;
   // Makes it safe to call `bootstrap` whenever the log is empty. If this is set, a leader accepts commands only once
-  // its cluster has at least format level 4; otherwise the level is 1 until the first change of the configuration. A node
-  // asks no other server. With `join_or_found` it only listens for an earlier cluster before it campaigns, and with `new_cluster` it
-  // campaigns at once. So a majority of empty logs can found a second cluster, unless they start as `existing`.
+  // its cluster has at least format level 4; otherwise the level is 1 until the first change of the configuration. A
+  // node asks no other server. With `join_or_found` it only listens for an earlier cluster before it campaigns, and
+  // with `new_cluster` it campaigns at once. So a majority of empty logs can found a second cluster, unless they start
+  // as `existing`.
   std::optional<Start> start = {};
   // While this node leads, the members compare their states this often, if the log has grown. Less often if that would
   // use more than a hundredth of the time. 0: only on request (`verify`).

@@ -20,9 +20,9 @@ namespace keel {
 // If `sessions` is set and the old cluster had none, the new one gets an empty table of sessions. All members need the
 // same value.
 //
-// The cluster has the file's machine version, and its format level if that is at least 4. Its first leader chooses a much higher index and term
-// (FencingOptions). Each member then copies its snapshot to that position, and StateMachine::restore is called again with
-// that index.
+// The cluster has the file's machine version, and its format level if that is at least 4. Its first leader chooses a
+// much higher index and term (FencingOptions). Each member then copies its snapshot to that position, and
+// StateMachine::restore is called again with that index.
 //
 // The new cluster's id follows from its name, members and addresses. It must differ from that of the cluster in the
 // file, so that no member of the old cluster can join, or be joined by accident. If the same file is restored again

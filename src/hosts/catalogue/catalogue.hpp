@@ -95,8 +95,9 @@ class Catalogue final : public SimpleMachine {
 // Errors: `invalid`, or `wrong_version` at this format level, for the request's `min_election_voters`.
 [[nodiscard]] Result<void> check_floor(const Request& request, std::uint32_t level);
 
-// The format level of a cluster of hosts, which is that of its catalogue, and at least 4. No group gets a higher one: the members of a
-// group do not know all hosts that it may move to, nor whether the operator still wants a way back to an older version.
+// The format level of a cluster of hosts, which is that of its catalogue, and at least 4. No group gets a higher one:
+// the members of a group do not know all hosts that it may move to, nor whether the operator still wants a way back to
+// an older version.
 class HostsFormat {
  public:
   // Call on the host's executor. Only a committed level counts, because an uncommitted one may still be rolled back.

@@ -6,9 +6,10 @@
 #include "stores/sqlite/connection.hpp"
 #include "stores/storage/database/database.hpp"
 
-// The snapshot that releases up to 0.6 wrote at format level 1: SQL statements with parameters, to be run in order. A record is the u32 size of the
-// rest, the u32 size of the SQL, the SQL (none: that of the record before), and the parameters. A parameter is a u8
-// type (1 integer, 2 real, 3 text, 4 blob, 5 null), and a u64 value or a u32 size and bytes.
+// The snapshot that releases up to 0.6 wrote at format level 1: SQL statements with parameters, to be run in order. A
+// record is the u32 size of the rest, the u32 size of the SQL, the SQL (none: that of the record before), and the
+// parameters. A parameter is a u8 type (1 integer, 2 real, 3 text, 4 blob, 5 null), and a u64 value or a u32 size and
+// bytes.
 namespace keel {
 
 // Runs the statements of such a snapshot on a database that has only Keel's tables. While the SqlLoad exists, the connection
