@@ -14,7 +14,7 @@ FROM ${BASE} AS build
 COPY --from=toolchain /toolchain/ /
 RUN ldconfig
 # The last stage has only Debian's libstdc++.
-ENV LDFLAGS=-static-libstdc++
+ENV LDFLAGS="-static-libstdc++ -Wl,--exclude-libs,libstdc++.a"
 WORKDIR /usr/src/keel
 COPY . .
 # How many compilers run at once; by default one for each core.
