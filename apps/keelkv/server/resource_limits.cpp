@@ -107,7 +107,7 @@ std::uint64_t max_memory(const KvSettings& settings) {
   return settings.maxmemory ? *settings.maxmemory : data_memory(settings).usual;
 }
 
-// A member of 0.4 does nothing else during a script, so it gets more steps only if an operator has chosen them.
+// Below machine version 4, scripts get more steps only if an operator has chosen them.
 ScriptTerms script_limits(const KvSettings& settings, bool may_be_long) {
   ScriptTerms terms;
   if (may_be_long || settings.max_script_steps != KvSettings::usual_script_steps)

@@ -75,8 +75,8 @@ struct KeyBatch {
 //   auto consumer = client.for_range({"a", "m"}).follow({.key_of = key_of, .positions = stored});
 //   while (auto batch = consumer.next().get()) export_and_store(batch->commands, batch->positions);
 //
-// It has one connection to each host, and reads about `max_bytes` of each ahead. Hosts of Keel 0.5 need one for each
-// range, and beyond 64 ranges those take turns. The rules for threads and lifetimes are those of a Consumer.
+// It has one connection to each host, and reads about `max_bytes` of each ahead. The rules for threads and lifetimes
+// are those of a Consumer.
 class KeyConsumer {
  public:
   // Only for Client::Keys::follow.

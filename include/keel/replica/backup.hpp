@@ -1,4 +1,4 @@
-// Backups: see Replica::backup, and back_up_through for a replica in another process.
+// Backups: see Replica::backup, and `keelctl backup` for a replica in another process.
 #pragma once
 
 #include <chrono>
@@ -25,7 +25,7 @@ struct BackupOptions {
   // unless the state machine hangs: the backup fails with `no_leader` after `max_machine_stall`, or after six times
   // that in a save, but not before this timeout.
   Duration timeout = std::chrono::seconds(10);
-  // Only for `back_up_through` the admin port of a keel::Host, which must have a replica of this group.
+  // Only for `keelctl backup`, which asks a keel::Host that must have a replica of this group.
   std::uint64_t group = 0;
   // Only for a group of a keel::Host, when its majority is lost: saves the effect of every entry in this replica's log,
   // without asking the others. So it has the writes that were acknowledged at the last moment or before a restart,

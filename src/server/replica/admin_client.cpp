@@ -61,9 +61,7 @@ class AdminBackupSource final : public BackupSource {
       return at_node(ErrorCode::failed, address_.token.empty() ? "this port requires its token, and none was given"
                                                                : "wrong token: this port requires another one");
     }
-    if (reply->status == 404)
-      return at_node(ErrorCode::unsupported,
-                     "this port makes no backups: check the address, and that the node runs Keel 0.3 or later");
+    if (reply->status == 404) return at_node(ErrorCode::unsupported, "this port makes no backups: check the address");
     for (const ErrorCode code :
          {ErrorCode::not_found, ErrorCode::no_leader, ErrorCode::timed_out, ErrorCode::unsupported,
           ErrorCode::overloaded, ErrorCode::corrupt, ErrorCode::denied}) {

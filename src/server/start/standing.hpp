@@ -28,7 +28,7 @@ struct StartQuestion {
 // Whether the asker's id is a member, as the current leader has confirmed. Admin ports send the numbers.
 enum class MemberVerdict : std::uint8_t { unknown = 0, member = 1, removed = 2 };
 
-// The answer. Releases up to 0.4 send only an invitation, and only if they have data.
+// The answer.
 struct Standing {
   Invitation cluster;  // names a leader only if the founding is complete
   NodeId id = {};

@@ -165,8 +165,6 @@ class Run {
   // A member can refuse another cluster, or a lost directory, only if it knows the right one.
   void check_identities(const std::vector<NodeId>& members) {
     for (const NodeId id : members) {
-      // A log store written for version 0.1 keeps no notes.
-      if (world_.checks().durable(id).notes.empty() && options_.make_log) continue;
       const Notes notes = decode_notes(world_.checks().durable(id).notes).value_or(Notes());
       if (notes.founding == 0) world_.fail("identity", fmt::format("node {} does not know the founding", id.value()));
       for (const NodeId other : members) {

@@ -10,7 +10,7 @@
 
 namespace keel::sim {
 
-// Checks the lines of a trace (keel/sim/tla_trace.hpp) one by one: each must follow from the lines before it, by the
+// Checks the lines of a trace (sim/tla/tla_trace.hpp) one by one: each must follow from the lines before it, by the
 // rules in docs/internals/formats-trace.md and those of Raft. Uses no code of Keel.
 class TlaChecker {
  public:

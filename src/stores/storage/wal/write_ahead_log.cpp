@@ -599,10 +599,7 @@ void WriteAheadLog::read(IndexRange range, std::size_t max_bytes, Completion<std
   log_->read(range, max_bytes, std::move(done));
 }
 void WriteAheadLog::replace(Entry entry, Completion<void> done) { log_->replace(std::move(entry), std::move(done)); }
-LogStats WriteAheadLog::stats() const {
-  LogStats stats = log_->stats();
-  return stats;
-}
+LogStats WriteAheadLog::stats() const { return log_->stats(); }
 void WriteAheadLog::close() { log_->close(); }
 
 }  // namespace keel
