@@ -28,6 +28,10 @@ endif()
 find_package(Threads REQUIRED)
 find_package(fmt 9 QUIET)
 keel_require(fmt_FOUND "fmt 9 or later" libfmt-dev)
+# Clang 22 refuses the format strings inside fmt 10 and spdlog, unless fmt checks them at run time. Debian 13 has that fmt.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND fmt_VERSION MATCHES "^10\\.")
+  add_compile_definitions(FMT_CONSTEVAL=)
+endif()
 find_path(KEEL_XXHASH_INCLUDE xxhash.h)
 keel_require(KEEL_XXHASH_INCLUDE xxHash libxxhash-dev)
 

@@ -6,11 +6,11 @@
 #include <algorithm>
 #include <cstdio>
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "common/option_names.hpp"
 #include "core/base/text.hpp"
-#include "core/base/utc_text.hpp"
 #include "core/base/words.hpp"
 
 namespace keelctl {
@@ -34,7 +34,8 @@ int print_error(const keel::Error& error) {
 std::string time_text(keel::WallTime time) {
   if (time == keel::WallTime()) return "-";
   const auto whole = std::chrono::floor<std::chrono::seconds>(time.time_since_epoch());
-  return fmt::format("{}.{:03}Z", keel::utc_text("%F %T", whole), (time.time_since_epoch() - whole).count());
+  return fmt::format("{:%Y-%m-%d %H:%M:%S}.{:03}Z", fmt::gmtime(static_cast<std::time_t>(whole.count())),
+                     (time.time_since_epoch() - whole).count());
 }
 
 std::string size_text(std::uint64_t bytes) {

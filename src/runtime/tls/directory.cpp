@@ -5,12 +5,12 @@
 #include <system_error>
 #include <vector>
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
-#include "core/base/utc_text.hpp"
 #include "runtime/tls/authority.hpp"
 
 namespace keel::tls {
@@ -200,7 +200,7 @@ std::string time_text(WallTime time) {
   using namespace std::chrono_literals;
   constexpr auto latest = 253'402'300'799s;  // the end of the year 9999
   const auto seconds = std::clamp(std::chrono::floor<std::chrono::seconds>(time).time_since_epoch(), 0s, latest);
-  return utc_text("%F %T UTC", seconds);
+  return fmt::format("{:%Y-%m-%d %H:%M:%S} UTC", fmt::gmtime(static_cast<std::time_t>(seconds.count())));
 }
 
 }  // namespace keel::tls

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include <boost/beast/http/status.hpp>
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
-#include "core/base/utc_text.hpp"
 #include "runtime/net/connection.hpp"
 #include "server/admin/http_request_reader.hpp"
 
@@ -28,10 +28,10 @@ constexpr std::string_view page_policy =
 constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
 
 std::string header_of(const AdminAnswer& answer, const RequestReader& request, WallTime now) {
-  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch());
-  std::string header = fmt::format("HTTP/1.1 {} {}\r\nDate: {} GMT\r\n", answer.status,
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count();
+  std::string header = fmt::format("HTTP/1.1 {} {}\r\nDate: {:%a, %d %b %Y %H:%M:%S} GMT\r\n", answer.status,
                                    std::string(http::obsolete_reason(http::int_to_status(answer.status))),
-                                   utc_text("%a, %d %b %Y %T", seconds));
+                                   fmt::gmtime(static_cast<std::time_t>(seconds)));
   const auto add = [&](std::string_view name, std::string_view value) {
     if (!value.empty()) header += fmt::format("{}: {}\r\n", name, value);
   };

@@ -9,10 +9,10 @@
 #include <map>
 #include <optional>
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
-#include "core/base/utc_text.hpp"
 #include "sim/merge/trace_line.hpp"
 
 namespace keel::sim {
@@ -195,7 +195,7 @@ void add_crashes_of_silent_servers(std::vector<TraceFile>& sources) {
 }
 
 std::string wall_text(std::int64_t at) {
-  return fmt::format("{}.{:03}Z", utc_text("%FT%T", std::chrono::seconds(at / one_second)),
+  return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:03}Z", fmt::gmtime(static_cast<std::time_t>(at / one_second)),
                      at % one_second / 1'000'000);
 }
 

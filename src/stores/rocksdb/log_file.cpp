@@ -8,7 +8,7 @@
 #include <mutex>
 #include <utility>
 
-#include "core/base/utc_text.hpp"
+#include <fmt/chrono.h>
 
 namespace keel {
 namespace {
@@ -27,7 +27,7 @@ class LogFile final : public rocksdb::Logger {
     std::error_code missing;
     const bool is_full = std::filesystem::file_size(file_, missing) >= max_file_bytes;
     std::ofstream(file_, is_full && !missing ? std::ios::trunc : std::ios::app)
-        << utc_text("%F %T ", std::chrono::seconds(std::time(nullptr))) << line.data() << '\n';
+        << fmt::format("{:%F %T} {}\n", fmt::gmtime(std::time(nullptr)), line.data());
   }
 
  private:
