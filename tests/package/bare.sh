@@ -9,7 +9,7 @@ root=$work/root
 inside() { unshare --mount --pid --fork --kill-child --root="$root" --wd=/root --mount-proc "$@"; }
 install() { inside apt-get -q -y --no-install-recommends install "$@"; }
 # in_venv <name> <command...>: as after that virtual environment's `activate`
-in_venv() { inside env "PATH=/root/$1/bin:/usr/bin" "${@:2}"; }
+in_venv() { inside env "PATH=/root/$1/bin:/usr/local/bin:/usr/bin" "${@:2}"; }
 
 install_toolchain() {
   step "install GCC 16 and CMake" packaging/install-toolchain "$root"
