@@ -3,7 +3,7 @@
 Also checks that the mutants apply.
 
 Usage, in the root of the checkout: .ci/lint.py [PATH...]
-With KEEL_LINT_TURN=0 to 3 and no paths, clang-tidy reads the files that changed lately, and a quarter of the rest.
+With KEEL_LINT_TURN=0 to 7 and no paths, clang-tidy reads the files that changed lately, and an eighth of the rest.
 """
 import json
 import os
@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Iterable, NamedTuple
 
 BUILD = Path("build/tidy")
+TURNS = 8
 SOURCES = {".cpp", ".cc", ".cxx"}
 HEADERS = {".hpp", ".h", ".hh", ".hxx", ".ipp"}
 INCLUDE_FOLDERS = [Path(folder) for folder in ("include", "src", "apps", "tests/support")]
@@ -121,7 +122,7 @@ def changed_lately() -> set[Path]:
 
 
 def files_of_turn(files: list[Path], turn: int) -> list[Path]:
-    chosen = changed_lately().union(*(unit.files for unit in units_for(set(files))[turn::4]))
+    chosen = changed_lately().union(*(unit.files for unit in units_for(set(files))[turn::TURNS]))
     return [file for file in files if file in chosen]
 
 
@@ -197,7 +198,7 @@ def main(paths: list[str]) -> int:
     files = [file for file in named if file not in exempt]
     covered = [file for file in listed_files([]) if file not in exempt]
     compiled = [file for file in files if file.suffix in SOURCES | HEADERS]
-    if not paths and os.environ.get("KEEL_LINT_TURN") in ("0", "1", "2", "3"):
+    if not paths and os.environ.get("KEEL_LINT_TURN") in map(str, range(TURNS)):
         compiled = files_of_turn(compiled, int(os.environ["KEEL_LINT_TURN"]))
     checks = tidy_checks(compiled, covered)
     checks += c_checks(files) + script_checks(files)
