@@ -121,8 +121,11 @@ void Management::create(NewGroup group, Duration timeout, Completion<void> done,
 bool Management::may_have_new_log(NodeId host, bool is_patient) const {
   const Member* const member = needs_.catalogue_raft.configurations().current()->find(host);
   if (member == nullptr || host == needs_.links.self() || !needs_.catalogue.state().logs.contains(host)) return false;
-  if (!needs_.links.is_up(host)) return is_patient || member->wanted_role != MemberRole::none;
-  return needs_.links.peers().at(host).last.followed == Index();
+  if (needs_.links.is_up(host)) return needs_.links.peers().at(host).last.followed == Index();
+  const auto asked = asked_with_other_disk_.find(host);
+  const bool still_asks =
+      asked != asked_with_other_disk_.end() && needs_.executor.now() - asked->second < std::chrono::minutes(1);
+  return is_patient || still_asks || member->wanted_role != MemberRole::none;
 }
 
 // When a host enrols a new log, all replicas that are listed for it count as lost. A group that was created just before

@@ -28,6 +28,9 @@ class Management {
 
   // `is_planned`: placement has chosen the voters, or the split is automatic.
   void create(NewGroup group, Duration timeout, Completion<void> done, bool is_planned = false);
+  // The host asks to join with another disk, and has to wait. Groups that would need it are not created meanwhile, because
+  // each would keep it waiting.
+  void note_other_disk(NodeId host) { asked_with_other_disk_[host] = needs_.executor.now(); }
   void move(GroupId group, GroupMove move, Duration timeout, Completion<void> done);
   void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done, bool is_planned = false);
   // Splits a range that has outgrown RangeOptions::split_bytes. Error, besides those of `split`: `conflict` during a pause.
@@ -94,7 +97,8 @@ class Management {
   std::map<std::uint64_t, Call> asking_;  // splits that wait for their parent's loop, which may hang
   std::uint64_t last_question_ = 0;
   std::uint64_t last_automatic_id_ = 0;
-  std::list<Call> postponed_;  // not submitted yet: see `awaits_founders`
+  std::map<NodeId, Instant> asked_with_other_disk_;  // when each host last did
+  std::list<Call> postponed_;                        // not submitted yet: see `awaits_founders`
   std::list<Call> waiting_;
   Index old_index_;  // the catalogue's index at least `time_for_removal` ago
   Index sampled_index_;

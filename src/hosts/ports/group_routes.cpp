@@ -152,6 +152,7 @@ Result<void> GroupRoutes::check_disk_is_spare(NodeId host) const {
   if (host_ == nullptr) return not_running();
   const GroupId group = host_->status_view.group_that_needs(host);
   if (group == GroupId()) return {};
+  host_->management.note_other_disk(host);
   return fail(ErrorCode::denied,
               fmt::format("group {} has no majority without the data of host {}: mount its disk. If that disk is lost, "
                           "run 'keelctl groups recover'",

@@ -172,6 +172,27 @@ TEST_P(EmptyDisks, ThePortForPeersAddsMovesAndRemovesNobody) {
 class EmptyHosts : public testing::TestWithParam<bool> {};
 INSTANTIATE_TEST_SUITE_P(WithAdminPorts, EmptyHosts, testing::Bool());
 
+TEST_P(EmptyHosts, GetNoNewGroupThatWouldKeepThemWaiting) {
+  Fleet fleet(ServerKind::host, 3);
+  for (std::uint64_t id = 1; id <= 3 && !GetParam(); ++id)
+    fleet.at(id).options.join_through.clear();
+  ASSERT_TRUE(fleet.start({1, 2, 3}) && fleet.becomes_whole());
+  multi::Management& management = fleet.at(1).host->host.parts().management;
+  const auto create = [&](std::uint64_t id) {
+    return fleet.await<void>([&](auto done) { management.create({.id = id, .voters = {3}}, 20s, std::move(done)); });
+  };
+  ASSERT_TRUE(create(8));
+  fleet.run_for(3s);
+  fleet.kill(3);
+  fleet.lose_volume(3);
+  ASSERT_TRUE(fleet.start({3}));
+  fleet.run_for(15s);
+  EXPECT_FALSE(create(9));
+  ASSERT_TRUE(fleet.await<void>([&](auto done) { management.remove(GroupId(8), 20s, std::move(done)); }));
+  ASSERT_TRUE(fleet.becomes_whole()) << fleet.log();
+  EXPECT_TRUE(create(9));
+}
+
 TEST_P(EmptyHosts, WaitForTheirDisksIfAGroupWouldLoseItsMajority) {
   Fleet fleet(ServerKind::host, 5);
   for (std::uint64_t id = 1; id <= 5 && !GetParam(); ++id)
