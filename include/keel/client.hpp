@@ -32,8 +32,9 @@ struct ClientOptions {
   std::string cluster = {};
   // A file with the token that the replicas require of clients on other machines.
   std::string token_file = {};
-  // Commands belong to a session, which the client opens and keeps. So each of them is applied once, even if it is
-  // repeated after its outcome was unknown. Requires ReplicaOptions::sessions on every replica.
+  // Commands belong to a session, which the client opens and renews. So each of them is applied once, even if it is
+  // repeated after its outcome was unknown, and in the order of submission; on hosts, that order holds within each group.
+  // Requires ReplicaOptions::sessions on every replica.
   bool exactly_once = false;
   // Receives a line for each connection that is lost or refused, and for each server that stops answering. Called on
   // the client's thread.
@@ -199,7 +200,8 @@ class Client {
   // - `too_large`: longer than ClientPortOptions::max_request_bytes;
   // - `no_leader`, `overloaded`: nobody could take it before the timeout;
   // - `timed_out`, `io` (connection lost), `leadership_lost`: unknown. With `exactly_once` the command was repeated
-  //   until the timeout.
+  //   until the timeout, and is applied before the next one that succeeds, or never;
+  // - `reply_lost`: it was applied, but its reply is no longer kept.
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) {
     return group(0).submit(command, options);
   }
@@ -229,8 +231,8 @@ class Client {
   [[nodiscard]] Group group(std::uint64_t id) { return {*core_, GroupId(id)}; }
   // If the hosts have ranges: `client.for_key("pear").submit("buy pear")`. Each call goes to the range that has the
   // key, and is repeated in the new one after a split. It ends with `wrong_range` if it uses a key of another range
-  // too, and with `rejected` as RangeOptions::execute says. With `exactly_once` a command is applied once, also across
-  // splits.
+  // too, and with `rejected` as RangeOptions::execute says. With `exactly_once` a command is applied once and in its
+  // order, also across splits.
   [[nodiscard]] Target for_key(std::string_view key) { return {*core_, {GroupId(), std::string(key)}}; }
   // Likewise for a span of keys: `client.for_range({"a", "m"}).read("list")`.
   [[nodiscard]] Keys for_range(KeyRange keys) { return {*core_, std::move(keys), false}; }

@@ -73,7 +73,8 @@ enum keel_code {
   KEEL_FAILED = 25,  // also if memory is exhausted
   KEEL_CONFLICT = 26,
   KEEL_NO_QUORUM = 27,
-  KEEL_DENIED = 28
+  KEEL_DENIED = 28,
+  KEEL_REPLY_LOST = 31  // the command was applied
 };
 
 // What is known about a command that ended with an error.
@@ -311,6 +312,9 @@ typedef struct keel_call_options {
   int64_t timeout_ms;  // includes the wait for a leader. Default: 10 s, and a minute for a change of members
   int64_t max_age_ms;  // for KEEL_READ_BOUNDED. Default: 1 s
   int64_t read_level;  // a keel_read_level
+  // A command enters the log only in this term, and otherwise fails with KEEL_WRONG_TERM. 0: in any. A client refuses it
+  // with KEEL_UNSUPPORTED, and calls that submit no command ignore it.
+  uint64_t expected_term;
 } keel_call_options;
 
 // ---- The replica
@@ -449,6 +453,15 @@ typedef struct keel_replica_options {
   // `keelctl accept-release`.
   int64_t hold_differing_release;
   int64_t reserved;  // ignored
+  // 1: this replica's commands belong to a session, which it opens and renews. They are applied once, and in the order of
+  // their submission. Needs `sessions`.
+  int64_t exactly_once;
+  // A text of at most 255 bytes that all members find in keel_member_status::data, such as the address at which this
+  // one serves your users. NULL: what is recorded stays.
+  const char* member_data;
+  // Runs up to this many queries at the same time, each on a thread of Keel's own; at most 256. Implies `machine_thread`.
+  // No query runs beside a command, and queries must change nothing. It does not work with `sqlite_file`.
+  int64_t query_threads;
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most
@@ -509,17 +522,17 @@ keel_error* keel_replica_read_async(keel_replica* replica, keel_query query, con
 
 // ---- Sessions
 
-// Commands that are applied exactly once. Many may be pending at a time.
+// Commands that are applied exactly once, and in the order of their submission. Many may be pending at a time. The first
+// command opens the session in the log, and an expired session is renewed.
 typedef struct keel_session keel_session;
 // Gets either an error, or a session that is yours to free.
 typedef void (*keel_session_done)(void* user, const keel_error* error, keel_session* session);
 
-// Errors: as for a command; KEEL_UNSUPPORTED without keel_replica_options::sessions. Blocks.
+// Needs no leader. Errors: KEEL_STOPPING; KEEL_UNSUPPORTED without keel_replica_options::sessions. Blocks.
 keel_error* keel_session_open(keel_replica* replica, const keel_call_options* options, keel_session** session);
 keel_error* keel_session_open_async(keel_replica* replica, const keel_call_options* options, keel_session_done done,
                                     void* user);
-// Like `keel_replica_submit`, but an attempt with an unknown outcome is repeated too, until the timeout. After
-// KEEL_SESSION_EXPIRED, open another session. Blocks.
+// Like `keel_replica_submit`, but an attempt with an unknown outcome is repeated too, until the timeout. Blocks.
 keel_error* keel_session_submit(keel_session* session, const void* command, size_t size,
                                 const keel_call_options* options, keel_result** result);
 keel_error* keel_session_submit_async(keel_session* session, const void* command, size_t size,
@@ -572,6 +585,7 @@ typedef struct keel_member_status {
   const char* address;
   int role;  // a keel_member_role
   int priority;
+  const char* data;  // its `member_data`; never NULL
 } keel_member_status;
 
 // A user, likewise.
@@ -698,6 +712,12 @@ keel_error* keel_replica_change_user(keel_replica* replica, const keel_user_chan
 keel_error* keel_replica_change_user_async(keel_replica* replica, const keel_user_change* change,
                                            const keel_call_options* options, keel_done done, void* user);
 
+// Saves a snapshot of all that this replica has applied. The result has its last `index`, once it is durable. The
+// timeout limits only the wait until the save can begin. Blocks.
+keel_error* keel_replica_take_snapshot(keel_replica* replica, const keel_call_options* options, keel_result** result);
+keel_error* keel_replica_take_snapshot_async(keel_replica* replica, const keel_call_options* options, keel_done done,
+                                             void* user);
+
 // Writes a backup into a new file, while the replica serves. It has every write that was acknowledged before; with
 // KEEL_READ_LOCAL, what this replica has applied, which needs no leader. The timeout does not limit the copying. The
 // result has the `index` and `term` of its last entry. Errors: KEEL_EXISTS, KEEL_UNSUPPORTED (no `save`), and more in
@@ -726,7 +746,7 @@ typedef struct keel_client_options {
   const char* tls_directory;
   const char* user_name;  // signs in with the password in `password_file`, or with this user's certificate
   const char* password_file;
-  int exactly_once;  // 1: commands belong to a session. The cluster must have `sessions`
+  int exactly_once;  // 1: commands are applied once, and in order. The cluster must have `sessions`
   // These four as for a replica. `log` gets a warning for each connection that is lost or refused; NULL: nobody does.
   int callback_thread;
   keel_log log;
@@ -766,7 +786,8 @@ typedef struct keel_submission {
   const uint64_t* sizes;
   size_t count;
   uint64_t first_ticket;
-  int64_t timeout_ms;  // default: 10 s
+  int64_t timeout_ms;      // default: 10 s
+  uint64_t expected_term;  // as in keel_call_options
 } keel_submission;
 
 // The answer to one command. This struct never grows.

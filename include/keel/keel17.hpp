@@ -112,6 +112,7 @@ struct CallOptions {
   Duration timeout{};
   keel_read_level read_level = KEEL_READ_LINEARIZABLE;
   Duration max_age{};
+  std::uint64_t expected_term = 0;
 };
 
 // Gets a keel_log_level, a subject and a line.
@@ -208,7 +209,8 @@ void begin(Done<T> done, Function function, Arguments... arguments) {
 // Converts to a pointer that is valid until the end of the full expression.
 class Call {
  public:
-  explicit Call(const CallOptions& o) : options_{sizeof options_, o.timeout.count(), o.max_age.count(), o.read_level} {}
+  explicit Call(const CallOptions& o)
+      : options_{sizeof options_, o.timeout.count(), o.max_age.count(), o.read_level, o.expected_term} {}
   operator const keel_call_options*() const { return &options_; }
 
  private:
@@ -300,6 +302,7 @@ struct ReplicaOptions {
   Duration max_machine_stall{};                          // or Duration(KEEL_NONE)
   std::uint64_t min_election_voters = 0;
   std::string own_address = {};
+  bool exactly_once = false;
 };
 
 // The fields of keel_client_options.
@@ -497,6 +500,9 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
     change.struct_size = sizeof change;
     return detail::check(keel_replica_change_user(get(), &change, detail::Call(options)));
   }
+  Result<Answer> take_snapshot(const CallOptions& options = {}) {
+    return detail::answer(keel_replica_take_snapshot, get(), detail::Call(options));
+  }
   Result<Answer> backup(const std::string& path, const CallOptions& options = {}) {
     return detail::answer(keel_replica_backup, get(), path.c_str(), detail::Call(options));
   }
@@ -564,6 +570,7 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
     all.directory = given.directory.c_str();
     all.start = given.start;
     all.sessions = given.sessions ? 1 : 0;
+    all.exactly_once = given.exactly_once ? 1 : 0;
     all.machine_thread = given.machine_thread ? 1 : 0;
     all.join_through = join_through.data();
     all.join_through_count = join_through.size();

@@ -10,8 +10,8 @@ namespace {
 constexpr int number_of(auto value) { return static_cast<int>(value) + 1; }
 static_assert(number_of(ErrorCode::denied) == KEEL_DENIED && number_of(Outcome::unknown) == KEEL_OUTCOME_UNKNOWN);
 // C has no groups, so keel.h has no constants for the two errors of ranges. Their numbers are taken all the same.
-constexpr int last_code = number_of(ErrorCode::rejected);
-static_assert(last_code == KEEL_DENIED + 2);
+constexpr int last_code = number_of(ErrorCode::reply_lost);
+static_assert(last_code == KEEL_REPLY_LOST);
 
 struct OwnedError : keel_error {
   Error error;

@@ -28,7 +28,7 @@ Dispatcher::Dispatcher(const Options& options, Connections& connections, Executo
       executor_(executor),
       random_(options.seed),
       router_(options.servers, random_.below(options.servers.size()), connections, executor, *this),
-      session_(options.exactly_once) {}
+      queue_(options.exactly_once) {}
 
 void Dispatcher::call(Request request, Duration timeout, Completion<Answer> done) {
   if (is_closed_) return done(fail(ErrorCode::stopping, "this client is closed"));
@@ -37,57 +37,47 @@ void Dispatcher::call(Request request, Duration timeout, Completion<Answer> done
 }
 
 void Dispatcher::start(Request request, Duration timeout, Completion<Answer> done) {
-  wait(calls_.add(std::move(request), timeout, std::move(done)));
+  queue_.add(calls_.add(std::move(request), timeout, std::move(done)));
   proceed();
 }
 
-void Dispatcher::wait(const Call& call) {
-  (session_.needs_number(call) ? numberless_ : waiting_).insert(call.request.id);
-}
-
-// Sends the waiting calls in the order of submission. Other calls overtake a command that cannot get a number yet,
-// because the command may be waiting for one of them. Every event that can free capacity ends by calling this function.
+// Every event that can free capacity ends by calling this function.
 void Dispatcher::proceed() {
-  if (!numberless_.empty() && session_.begin_opening())
+  if (queue_.begin_opening())
     start({.kind = RequestKind::session}, longest_timeout,
           [this](const Result<Answer>& opened) { on_session(opened); });
   while (!pause_.is_set()) {
-    const bool may_number = session_.id() != 0 && !numberless_.empty();
-    if (waiting_.empty() && !may_number) return;
-    const auto server = router_.choose();
-    if (!server) return;
-    const bool is_next = may_number && (waiting_.empty() || *numberless_.begin() < *waiting_.begin());
-    Progress progress = is_next ? send_first(numberless_, *server) : Progress::no_number;
-    if (progress == Progress::no_number && !waiting_.empty()) progress = send_first(waiting_, *server);
-    if (progress != Progress::made) return;  // the next answer resumes sending
+    const auto id = queue_.next();
+    const auto server = id ? router_.choose() : std::nullopt;
+    if (!id || !server || !try_send(calls_.find(*id), *server)) return;
   }
 }
 
-Dispatcher::Progress Dispatcher::send_first(std::set<std::uint64_t>& queue, std::size_t server) {
-  const auto found = calls_.find(*queue.begin());
-  const std::size_t size = found->second.request.body.size();
+// Returns false if the connection has no room. The next answer then resumes sending.
+bool Dispatcher::try_send(Calls::Iterator found, std::size_t server) {
+  Call& call = found->second;
+  const std::size_t size = call.request.body.size();
   if (const std::uint64_t most = router_.max_request_bytes(server); size > most) {
     finish(found, fail(ErrorCode::too_large, fmt::format("{} bytes are too much for {}, which accepts {} in a request",
                                                          size, router_.address(server), most)));
-    return Progress::made;
+    return true;
   }
-  if (!router_.has_room(server, size)) return Progress::no_room;
-  if (!session_.prepare(found->second)) return Progress::no_number;
-  queue.erase(queue.begin());
-  send(found->second, server);
-  return Progress::made;
-}
-
-void Dispatcher::send(Call& call, std::size_t server) {
+  if (!router_.has_room(server, size)) return false;
+  if (auto prepared = queue_.send(call); !prepared) {
+    finish(found, std::unexpected(std::move(prepared).error()));
+    return true;
+  }
   call.request.timeout = call.time_for_attempt(executor_.now());
   call.server = server;
   router_.send(server, call.request);
+  return true;
 }
 
 void Dispatcher::on_session(const Result<Answer>& opened) {
-  session_.end_opening(opened);
-  while (!opened && !numberless_.empty())
-    finish(calls_.find(*numberless_.begin()), std::unexpected(opened.error()));
+  queue_.end_opening(opened);
+  if (opened) return;
+  for (const std::uint64_t id : queue_.unsent(/*only_of_session=*/true))
+    finish(calls_.find(id), std::unexpected(opened.error()));
 }
 
 void Dispatcher::on_welcome(std::size_t server, Welcome welcome) {
@@ -169,19 +159,17 @@ void Dispatcher::on_bypassed(std::size_t server) {
   for (auto& [id, call] : calls_) {
     if (call.server != server || !may_repeat(call.request)) continue;
     call.server.reset();
-    call.is_uncertain |= call.request.kind == RequestKind::command;
     router_.end_request(server, call.request.body.size());
-    wait(call);
+    queue_.take_back(call, {ErrorCode::timed_out, {}});
   }
 }
 
 // The last attempt has ended with an error.
 void Dispatcher::refuse(Calls::Iterator found, Error why) {
   if (tries_once_) return finish(found, std::unexpected(std::move(why)));
-  const ClientSession::Next next = session_.after_failure(found->second, why);
-  if (next == ClientSession::Next::finish) return finish(found, std::unexpected(std::move(why)));
-  wait(found->second);
-  if (next == ClientSession::Next::repeat) back_off(std::move(why));
+  const SendQueue::Next next = queue_.after_failure(found->second, why);
+  if (next == SendQueue::Next::finish) return finish(found, std::unexpected(std::move(why)));
+  if (next == SendQueue::Next::back_off) back_off(std::move(why));
 }
 
 // The router takes the servers in turn, so a second refusal from the same server shows that the rest cannot be reached.
@@ -194,7 +182,7 @@ void Dispatcher::ask_another(Calls::Iterator found, std::size_t server, Error wh
   if (!call.lack || rank(why) < rank(*call.lack)) call.lack = std::move(why);
   if (!call.lacking.insert(server).second || call.lacking.size() == servers_)
     return finish(found, std::unexpected(*call.lack));
-  wait(call);
+  queue_.take_back(call, *call.lack);
   router_.leave();
 }
 
@@ -217,7 +205,7 @@ void Dispatcher::expire(std::uint64_t id) {
     if (is_for_consumer_ && call.request.kind == RequestKind::follow) router_.leave();
     return finish(found, fail(ErrorCode::timed_out, router_.address(*server) + " has not answered in time"));
   }
-  const bool lacks_session = session_.id() == 0 && numberless_.contains(id);
+  const bool lacks_session = queue_.session() == 0 && call.ticket != 0;
   if (const auto server = router_.chosen(); server && failures_ == 0 && !lacks_session) {
     return finish(found, fail(ErrorCode::overloaded,
                               "timed out unsent: " + router_.address(*server) + " was busy with earlier calls"));
@@ -238,15 +226,13 @@ void Dispatcher::close() {
   if (std::exchange(is_closed_, true)) return;
   pause_.cancel();
   fail_all({ErrorCode::stopping, "this client was closed"});
-  if (const auto server = router_.chosen(); server && session_.id() != 0)
-    router_.send(*server, {.kind = RequestKind::session, .timeout = longest_attempt, .session = session_.id()});
+  if (const auto server = router_.chosen(); server && queue_.session() != 0)
+    router_.send(*server, {.kind = RequestKind::session, .timeout = longest_attempt, .session = queue_.session()});
   router_.close();
 }
 
 void Dispatcher::finish(Calls::Iterator found, Result<Answer> result) {
-  waiting_.erase(found->first);
-  numberless_.erase(found->first);
-  calls_.finish(found, session_, std::move(result));
+  queue_.finish(calls_.take(found), std::move(result));
 }
 
 }  // namespace keel::client

@@ -8,6 +8,7 @@
 
 #include "client/pending_calls.hpp"
 #include "client/router.hpp"
+#include "client/send_queue.hpp"
 #include "keel/raft/random.hpp"
 #include "runtime/port/scoped_timer.hpp"
 
@@ -60,7 +61,6 @@ class Dispatcher : private Router::Owner {
     std::optional<Error> lack = {};          // the most useful error from the servers in `lacking`
     bool was_expelled = false;               // a consumer's credentials became invalid while this call waited
   };
-  enum class Progress : std::uint8_t { made, no_room, no_number };
   using Calls = PendingCalls<Call>;
 
   [[nodiscard]] bool follows_leader() const { return !is_for_consumer_ && !tries_once_; }
@@ -71,9 +71,7 @@ class Dispatcher : private Router::Owner {
 
   void start(Request request, Duration timeout, Completion<Answer> done);
   void proceed();
-  Progress send_first(std::set<std::uint64_t>& queue, std::size_t server);
-  void wait(const Call& call);
-  void send(Call& call, std::size_t server);
+  [[nodiscard]] bool try_send(Calls::Iterator found, std::size_t server);
   void on_session(const Result<Answer>& opened);
   void abandon(std::size_t server);
   void refuse(Calls::Iterator found, Error why);
@@ -91,10 +89,8 @@ class Dispatcher : private Router::Owner {
   Random random_;
   Router router_;
 
-  ClientSession session_;
+  SendQueue queue_;
   Calls calls_{executor_, [this](std::uint64_t id) { expire(id); }};
-  std::set<std::uint64_t> waiting_;     // ids of the calls that are to be sent
-  std::set<std::uint64_t> numberless_;  // ids of the commands that first need a number in an open session
   bool is_closed_ = false;
 
   int failures_ = 0;  // since the last success

@@ -10,7 +10,6 @@
 #include "core/base/timeout.hpp"
 #include "keel/port/executor.hpp"
 #include "keel/raft/random.hpp"
-#include "runtime/machine/session_numbers.hpp"
 #include "runtime/port/scoped_timer.hpp"
 
 namespace keel::client {
@@ -61,48 +60,10 @@ struct PendingCall {
   Instant deadline;
   TimerId timer;  // none if the call shares one
   Completion<Answer> done;
-  std::uint64_t number = 0;   // within its session; 0: none yet
+  std::uint64_t ticket = 0;   // in its SessionOrder; 0 without a session
   bool is_uncertain = false;  // an earlier attempt may have been applied
 
   [[nodiscard]] Duration time_for_attempt(Instant now) const;
-};
-
-// A client's session with one cluster or group, and the rules for numbering and repeating calls. No session is opened
-// without `exactly_once`.
-class ClientSession {
- public:
-  // What becomes of a call whose attempt has failed.
-  enum class Next : std::uint8_t {
-    finish,
-    renumber,  // the command was not applied, and waits for the next session
-    repeat,
-  };
-
-  explicit ClientSession(bool exactly_once) : exactly_once_(exactly_once) {}
-
-  // Returns 0 if no session is open.
-  [[nodiscard]] std::uint64_t id() const { return id_; }
-  // Returns false if a session is already open or being opened.
-  [[nodiscard]] bool begin_opening() { return id_ == 0 && !std::exchange(is_opening_, true); }
-  void end_opening(const Result<Answer>& opened);
-
-  [[nodiscard]] bool needs_number(const PendingCall& call) const {
-    return exactly_once_ && call.request.kind == RequestKind::command && call.number == 0;
-  }
-  // Call this before each attempt. Returns false if the call must wait: for a session, or for an unanswered command
-  // that is too many numbers back.
-  [[nodiscard]] bool prepare(PendingCall& call);
-  [[nodiscard]] Next after_failure(PendingCall& call, const Error& why);
-  // Runs the call's completion, as the last thing.
-  void finish(PendingCall& call, Result<Answer> result);
-
- private:
-  [[nodiscard]] bool has(const PendingCall& call) const { return call.number != 0 && call.request.session == id_; }
-
-  bool exactly_once_;
-  bool is_opening_ = false;
-  std::uint64_t id_ = 0;
-  SessionNumbers numbers_;
 };
 
 // Error: `overloaded`.
@@ -139,7 +100,8 @@ class PendingCalls {
         .emplace_hint(calls_.end(), id, Call{PendingCall{std::move(request), deadline, timer, std::move(done)}})
         ->second;
   }
-  void finish(Iterator found, ClientSession& session, Result<Answer> result) {
+  // Removes the call, whose completion must then be run.
+  [[nodiscard]] Call take(Iterator found) {
     auto call = calls_.extract(found);
     if (call.mapped().timer != TimerId()) {
       executor_.cancel(call.mapped().timer);
@@ -147,7 +109,7 @@ class PendingCalls {
       shared_timer_.cancel();
     }
     bytes_ -= call.mapped().request.body.size();
-    session.finish(call.mapped(), std::move(result));
+    return std::move(call.mapped());
   }
 
   [[nodiscard]] Iterator find(std::uint64_t id) { return calls_.find(id); }

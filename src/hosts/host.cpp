@@ -190,22 +190,21 @@ void Group::Session::submit(std::string_view command, Context context, CallOptio
   const Group& group = session_->group;
   with_calls(*group.group_, group.group_->decoding_reply(std::move(done)),
              [&](CallQueue& calls, Completion<Applied> answer) {
-               calls.submit(session_->client, std::string(command), options.timeout, std::move(answer),
-                            std::move(context), options.expected_term);
+               calls.submit(session_->client, command, options.timeout, std::move(answer), std::move(context),
+                            options.expected_term);
              });
 }
 
-std::future<Result<Group::Session>> Group::open_session(CallOptions options) const {
+std::future<Result<Group::Session>> Group::open_session(CallOptions /*options*/) const {
   const Group group(host_, replica());
-  return with_node<Session>(group.group_, [group, options](Node&, Completion<Session> done) {
+  return with_node<Session>(group.group_, [group](Node&, Completion<Session> done) {
     CallQueue& calls = *group.group_->calls().value();
     if (!calls.has_sessions())
       return done(fail(ErrorCode::unsupported, "groups have no sessions: set HostOptions::sessions"));
-    calls.open_session(options.timeout,
-                       [group, done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
-                         if (!opened) return done(std::unexpected(std::move(opened).error()));
-                         done(Session(std::make_shared<OpenSession>(OpenSession{group, std::move(*opened)})));
-                       });
+    calls.open_session([group, done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
+      if (!opened) return done(std::unexpected(std::move(opened).error()));
+      done(Session(std::make_shared<OpenSession>(OpenSession{group, std::move(*opened)})));
+    });
   });
 }
 

@@ -146,9 +146,8 @@ struct Jobs {
   // commands/: commands and reads.
   Proposer proposer{
       {node, pilot.machine, clock, founding, holds, space, gate, applier, timed.stack(), versions, state}};
-  Submitter submitter{{node, metadata, messenger, space, versions, gate, health, proposer}};
-  ForwardServer forward_server{
-      {node, messenger, space, versions, gate, proposer, submitter, member_changes, timed.stack()}};
+  Submitter submitter{{node, metadata, messenger, versions, gate, health, proposer}};
+  ForwardServer forward_server{{node, messenger, versions, gate, proposer, submitter, member_changes, timed.stack()}};
   Reader reader{{node, applier, state, restorer, health, progress}};
 
   // consumers/: readers of the log.

@@ -56,6 +56,7 @@ class RecordedHooks : public Base {
   void use_format_level(std::uint32_t level) override {
     if (level == 3) note("use_format_level");
   }
+  void omit_kept_replies() override { note("omit_kept_replies"); }
   [[nodiscard]] std::string session_terms() const override { return note("session_terms"), "terms"; }
   [[nodiscard]] bool state_is_in_memory() const override { return note("state_is_in_memory"), true; }
   [[nodiscard]] bool takes_timer_batches() const override { return note("takes_timer_batches"), true; }
@@ -131,6 +132,7 @@ inline const std::map<std::string, bool (*)(StateMachine&)>& hook_calls() {
          return answered;
        }},
       {"use_format_level", [](StateMachine& machine) { return machine.use_format_level(3), true; }},
+      {"omit_kept_replies", [](StateMachine& machine) { return machine.omit_kept_replies(), true; }},
       {"session_terms", [](StateMachine& machine) { return machine.session_terms() == "terms"; }},
       {"state_is_in_memory", [](StateMachine& machine) { return machine.state_is_in_memory(); }},
       {"takes_timer_batches", [](StateMachine& machine) { return machine.takes_timer_batches(); }},

@@ -23,7 +23,7 @@ enum class ErrorCode : std::uint8_t {
   no_data,     // the command refers to data outside the log that the leader could not get (AppendGate)
   // Discarded: the command will never be applied.
   discarded,        // an entry of another term was committed at its index
-  session_expired,  // its session was closed, or not used for too long: open another one
+  session_expired,  // its session was closed, or not used for too long; a Replica and a Client renew theirs
   // Unknown: the command may still be applied, so retrying may apply it twice. Sessions prevent this (SessionMachine).
   timed_out,
   leadership_lost,
@@ -50,6 +50,9 @@ enum class ErrorCode : std::uint8_t {
   // Errors of ranges (keel/replica/ranges.hpp). For a command: discarded. It is in the log, and has changed nothing.
   wrong_range,  // a key is outside the group's range
   rejected,     // RangeOptions::execute has returned an error, or has exceeded a limit
+  // The command was applied, but its first answer was lost, and the replica no longer keeps its reply
+  // (SessionLimits::reply_bytes). Its class is `unknown`, because it must not be submitted again.
+  reply_lost,
 };
 
 // What is known about a command that ended with an error.

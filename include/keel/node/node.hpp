@@ -150,9 +150,10 @@ struct NodeOptions {
   std::size_t max_forwarded_bytes = 32u << 20;
   // How many reads may wait. Further ones fail with `overloaded`.
   std::size_t max_waiting_reads = 1u << 16;
-  // The maximum size of one batch of entries for the state machine.
+  // The maximum size of one batch of entries for the state machine. Batches also become smaller while their replies
+  // exceed this.
   std::size_t max_apply_bytes = 1u << 20;
-  // The maximum number of entries in one batch for the state machine.
+  // The maximum number of entries in one batch for the state machine. A machine in memory gets at most 256.
   std::size_t max_apply_entries = 4096;
   // A snapshot is taken when this many bytes of entries were applied since the last one, or as many as its state has if
   // that is more; earlier if the log store is half full, whether its own limit or the disk's free space is the reason;

@@ -29,6 +29,7 @@ class ForwardedHooks : public Base {
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return wrapped_.quick_digest(); }
   void compute_digest(Completion<StateDigest> done) override { wrapped_.compute_digest(std::move(done)); }
   void use_format_level(std::uint32_t level) override { wrapped_.use_format_level(level); }
+  void omit_kept_replies() override { wrapped_.omit_kept_replies(); }
   [[nodiscard]] std::string session_terms() const override { return wrapped_.session_terms(); }
   [[nodiscard]] bool state_is_in_memory() const override { return wrapped_.state_is_in_memory(); }
   [[nodiscard]] bool takes_timer_batches() const override { return wrapped_.takes_timer_batches(); }

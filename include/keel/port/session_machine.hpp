@@ -14,13 +14,12 @@ namespace keel {
 
 class SessionTable;
 
-// Bounds of a SessionMachine's table. They decide which sessions exist, and so which commands are applied, so they are
-// part of the replicated state: from format level 2 on, each new session brings the leader's limits into force on every
-// replica. At level 1 every replica must have the same ones.
+// Bounds of the table of sessions. They decide which sessions exist, so each new session brings the leader's limits into
+// force on every replica.
 struct SessionLimits {
   std::uint64_t sessions = 10'000;  // above this, a new session replaces the one that was not used for the longest time
-  // Of replies that clients still wait for. Above this, the sessions that were not used for the longest time are
-  // dropped. Checked every 256 log entries.
+  // Of the replies that are kept for repeated commands; at most 1 GiB counts. Above this, a replica forgets replies of
+  // the sessions that have the most, and a repetition of their commands fails with `reply_lost`.
   std::uint64_t reply_bytes = 64u << 20;
   Duration idle = std::chrono::hours(24);  // a session that is not used for so long ends; in log time
 };
@@ -37,7 +36,7 @@ struct SessionLimits {
 //
 // Commands without a session pass through unchanged. Use it on every replica, from a cluster's beginning or restore.
 //
-// The inner machine must reply to every command, also if its context is null. If it keeps its state on disk, it must be
+// If the inner machine keeps its state on disk, it must be
 // a DurableMachine, such as SqliteStore: state and table must be of the same moment after a restart too. Otherwise the
 // node does not start.
 //
@@ -63,6 +62,7 @@ class SessionMachine final : public ForwardingMachine {
   void appended(std::span<Command>, IndexRange) override {}
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
+  void omit_kept_replies() override { omits_replies_ = true; }
   [[nodiscard]] std::string session_terms() const override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   [[nodiscard]] const PassedOver* commands_passed_over() const override;
@@ -77,6 +77,7 @@ class SessionMachine final : public ForwardingMachine {
 
   DurableMachine* const durable_;  // the inner machine; null if it keeps its state in memory
   const std::unique_ptr<SessionTable> table_;
+  bool omits_replies_ = false;  // in the next snapshot
 
   // The batch that is being applied.
   std::span<Command> commands_;
@@ -85,7 +86,8 @@ class SessionMachine final : public ForwardingMachine {
   Replies replies_;
   std::size_t next_ = 0;             // the first command that was not looked at
   Index passed_;                     // up to which the inner machine was called in this batch
-  std::vector<Command> collected_;   // for the inner machine, which gets them together
+  std::span<Command> collected_;     // for the inner machine, which gets them together
+  std::vector<Command> copies_;      // of those, if they are not next to each other in the batch
   std::vector<std::size_t> places_;  // of their replies
   bool is_asking_ = false;           // the inner machine's `apply` has not returned
   bool was_answered_ = false;        // before it returned
@@ -102,7 +104,7 @@ inline constexpr std::uint64_t max_session_window = 0xffff;
 
 // What a SessionMachine has replied to a command with a session. Errors: `session_expired`: it has no such session, and
 // this submission was not applied (an earlier one of the same command may have been). `exists`: the client has said
-// that it has the reply. `invalid`: not a number of `session_sequence`. `unsupported`: the reply is not from a
+// that it has the reply, or the command was applied and its reply is no longer kept (`reply_lost` for a Replica or Client). `invalid`: not a number of `session_sequence`. `unsupported`: the reply is not from a
 // SessionMachine.
 [[nodiscard]] Result<Reply> session_reply(Reply reply);
 

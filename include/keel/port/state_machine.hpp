@@ -18,9 +18,8 @@
 
 namespace keel {
 
-// A state machine's reply to a command: bytes, the same on every node. An application error is a reply like any other.
-// If callers give every command a context, a machine may return an empty reply where the context is null: no caller
-// waits there.
+// A state machine's reply to a command. An application error is a reply like any other. Reply on every node, also where
+// no caller waits: any node may answer a command that is repeated.
 using Reply = std::string;
 
 // The caller's own object, passed along with a command. `apply` receives it on the node where the command was
@@ -217,6 +216,8 @@ class StateMachine {
   // The cluster's format level at the last applied entry. Called before each `snapshot`, which must then write only
   // what release 0.6 can load, unless the level is above 4.
   virtual void use_format_level(std::uint32_t level) { (void)level; }
+  // The next `snapshot` leaves out the replies that sessions keep, because those may differ between replicas.
+  virtual void omit_kept_replies() {}
   // What a leader puts into an entry that opens a session, from format level 2 on.
   [[nodiscard]] virtual std::string session_terms() const { return {}; }
   // This machine or the one that it wraps, if that is a DurableMachine.

@@ -57,6 +57,9 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   ThreadedMachine(StateMachine& inner, std::size_t query_threads);
   // Uses `executor` in place of a thread. On one of the simulator's it is deterministic. It must outlive this object.
   ThreadedMachine(StateMachine& inner, Executor& executor) : ThreadedMachine(inner, &executor) {}
+  // Both. `has_due_task` says on any thread whether a task waits for `executor`, so that queries do not starve it.
+  ThreadedMachine(StateMachine& inner, Executor& executor, std::size_t query_threads,
+                  std::function<bool()> has_due_task);
   ~ThreadedMachine() override;
   ThreadedMachine(const ThreadedMachine&) = delete;
   ThreadedMachine& operator=(const ThreadedMachine&) = delete;
@@ -78,6 +81,7 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
   void use_format_level(std::uint32_t level) override;
+  void omit_kept_replies() override;
   [[nodiscard]] std::uint64_t steps_finished() const override;
   void use_node_executor(Executor* executor) override;
   // If the machine has failed before the query's turn, only `then` runs. If the node stops first, neither does.

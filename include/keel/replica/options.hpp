@@ -141,8 +141,8 @@ struct ReplicaOptions {
   // update stops at it, until `keelctl accept-release`. Error without MachineTraits::records_results: `invalid`.
   bool hold_differing_release = false;
   // The commands of `submit` and `submit_all` belong to a session, which the replica opens, shares among its callers
-  // and renews. So each is repeated until its timeout, also after its outcome was unknown, and is applied once.
-  // Replicas may differ in this. Error without `sessions` or a SessionMachine: `invalid`.
+  // and renews. So each is repeated until its timeout, also after its outcome was unknown, and is applied once, in the
+  // order of submission. Replicas may differ in this. Error without `sessions` or a SessionMachine: `invalid`.
   bool exactly_once = false;
   // This member's Member::data, at most 255 bytes: for example the address at which it serves your users. All members
   // find their leader's in Replica::leader. After each start, the replica records it in the cluster's configuration as

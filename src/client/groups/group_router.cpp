@@ -135,24 +135,22 @@ bool GroupRouter::must_make_room(const Route& route, const Error& why) const {
 }
 
 void GroupRouter::start(Request request, Duration timeout, Completion<Answer> done) {
-  const auto [found, is_new] = routes_.try_emplace(request.group, Route{ClientSession(exactly_once_)});
+  const auto [found, is_new] = routes_.try_emplace(request.group, Route{SendQueue(exactly_once_)});
   Route& route = found->second;
   if (is_new) route.turn = static_cast<std::uint32_t>(random_.next());
   ++route.calls;
   route.bytes += request.body.size();
-  const Call& call = calls_.add(std::move(request), timeout, std::move(done));
-  route.waiting.insert(call.request.id);
+  route.queue.add(calls_.add(std::move(request), timeout, std::move(done)));
 }
 
-// Sends the group's waiting calls in the order of submission. Other calls overtake commands that cannot get a number
-// yet.
 void GroupRouter::proceed(GroupId group) {
   const auto found = routes_.find(group);
   if (found == routes_.end()) return;
   Route& route = found->second;
-  for (auto next = route.waiting.begin(); next != route.waiting.end() && route.pause == TimerId();) {
-    const std::uint64_t id = *next;
-    Call& call = calls_.at(id);
+  while (route.pause == TimerId()) {
+    if (route.queue.begin_opening()) open_session(group);
+    const auto id = route.queue.next();
+    if (!id) return;
     const auto server = lines_.choose(route.leader, route.turn);
     if (!server && lines_.all_refuse()) return fail_waiting(route, lines_.trouble(), false);
     if (!server) {
@@ -160,9 +158,8 @@ void GroupRouter::proceed(GroupId group) {
       if (!resume_.is_set()) resume_.after(HostConnections::dial_pause, [this] { resume_unconnected(); });
       return;
     }
-    if (route.session.needs_number(call) && route.session.begin_opening()) open_session(group);
-    if (executor_.now() < call.deadline && route.session.prepare(call)) send(call, route, *server);
-    next = route.waiting.upper_bound(id);
+    Call& call = calls_.at(*id);
+    executor_.now() < call.deadline ? send(call, route, *server) : expire(*id);
   }
 }
 
@@ -176,13 +173,14 @@ void GroupRouter::open_session(GroupId group) {
   start({.kind = RequestKind::session, .group = group}, 2 * longest_attempt,
         [this, group](const Result<Answer>& opened) {
           Route& route = routes_.at(group);
-          route.session.end_opening(opened);
+          route.queue.end_opening(opened);
           if (!opened && !is_temporary(opened.error().code)) fail_waiting(route, opened.error(), true);
         });
 }
 
 void GroupRouter::send(Call& call, Route& route, std::size_t server) {
-  route.waiting.erase(call.request.id);
+  if (auto prepared = route.queue.send(call); !prepared)
+    return finish(call.request.id, std::unexpected(std::move(prepared).error()));
   route.server = server;
   if (lines_.host_at(server) != route.leader) route.turn = server;
   lines_.call(server, call.request, call.time_for_attempt(executor_.now()),
@@ -195,20 +193,21 @@ void GroupRouter::answered(std::uint64_t id, std::size_t server, Result<Answer> 
   Call& call = calls_.at(id);
   const GroupId group = call.request.group;
   Route& route = routes_.at(group);
-  using Next = ClientSession::Next;
+  using Next = SendQueue::Next;
   if (answer) {
     if (answer->leader != nobody) route.leader = answer->leader;
     route.failures = 0;
     route.last_failure.reset();
     finish(id, std::move(answer));
-  } else if (const auto next = route.session.after_failure(call, answer.error()); next == Next::finish || is_closed_) {
+  } else if (const auto next = route.queue.after_failure(call, answer.error()); next == Next::finish || is_closed_) {
     if (is_temporary(answer.error().code)) leave(route, server, answer.error());
     finish(id, std::move(answer));
-  } else {
-    if (next == Next::renumber) answer.error().code = ErrorCode::overloaded;  // the same server will do
+  } else if (next == Next::back_off) {
     try_again(call, server, std::move(answer).error());
+  } else if (executor_.now() >= call.deadline) {
+    expire(id);
   }
-  if (!route.waiting.empty()) pause(group, Duration());
+  if (route.queue.has_work()) pause(group, Duration());
 }
 
 // A host without the group names one that has it. After any other refusal the next server in turn is asked.
@@ -224,7 +223,6 @@ void GroupRouter::try_again(Call& call, std::size_t server, Error why) {
   Route& route = routes_.at(call.request.group);
   leave(route, server, why);
   const bool makes_room = must_make_room(route, why);
-  route.waiting.insert(call.request.id);
   if (route.pause == TimerId()) {
     const bool is_first_hint = route.failures == 0 && why.code == ErrorCode::not_leader;
     const ErrorCode kind = why.code == ErrorCode::overloaded ? why.code : ErrorCode::no_leader;
@@ -254,18 +252,22 @@ void GroupRouter::pause(GroupId group, Duration time) {
 // Fails a call that waits to be sent. An attempt in progress times out by itself, at the same deadline.
 void GroupRouter::expire(std::uint64_t id) {
   const GroupId group = calls_.at(id).request.group;
-  const Route& route = routes_.at(group);
-  if (!route.waiting.contains(id)) return;
-  const Error& why = route.last_failure && !unconnected_.contains(group) ? *route.last_failure : lines_.trouble();
+  Route& route = routes_.at(group);
+  if (!route.queue.is_unsent(calls_.at(id))) return;
+  const Error busy{ErrorCode::overloaded, "earlier commands had to be applied first"};
+  const Error& why = unconnected_.contains(group) ? lines_.trouble()
+                     : route.last_failure         ? *route.last_failure
+                     : route.queue.session() != 0 ? busy
+                                                  : lines_.trouble();
   const bool is_telling = why.code == ErrorCode::overloaded;
   finish(id, fail(is_telling ? why.code : ErrorCode::no_leader, "timed out; last error: " + why.message));
-  if (!route.waiting.empty()) pause(group, Duration());
+  if (route.queue.has_work()) pause(group, Duration());
 }
 
-void GroupRouter::fail_waiting(Route& route, const Error& why, bool only_numberless) {
-  for (const std::uint64_t id : std::set(route.waiting)) {
-    if (route.waiting.contains(id) && (!only_numberless || route.session.needs_number(calls_.at(id))))
-      finish(id, std::unexpected(why));
+// The completion of a call that opens a session may finish others.
+void GroupRouter::fail_waiting(Route& route, const Error& why, bool only_of_session) {
+  for (const std::uint64_t id : route.queue.unsent(only_of_session)) {
+    if (calls_.find(id) != calls_.end()) finish(id, std::unexpected(why));
   }
 }
 
@@ -274,8 +276,7 @@ void GroupRouter::finish(std::uint64_t id, Result<Answer> result) {
   Route& route = routes_.at(call->second.request.group);
   route.bytes -= call->second.request.body.size();
   if (--route.calls == 0) route.last_failure.reset();
-  route.waiting.erase(id);
-  calls_.finish(call, route.session, std::move(result));
+  route.queue.finish(calls_.take(call), std::move(result));
 }
 
 void GroupRouter::close() {
@@ -283,9 +284,9 @@ void GroupRouter::close() {
   for (auto& [group, route] : routes_) {
     executor_.cancel(route.pause);
     fail_waiting(route, {ErrorCode::stopping, "this client was closed"}, false);
-    if (route.session.id() == 0) continue;
+    if (route.queue.session() == 0) continue;
     if (const auto server = lines_.choose(nobody, route.server)) {
-      lines_.call(*server, {.kind = RequestKind::session, .session = route.session.id(), .group = group},
+      lines_.call(*server, {.kind = RequestKind::session, .session = route.queue.session(), .group = group},
                   longest_attempt, [](const Result<Answer>&) {});
     }
   }

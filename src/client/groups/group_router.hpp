@@ -10,6 +10,7 @@
 
 #include "client/connector.hpp"
 #include "client/pending_calls.hpp"
+#include "client/send_queue.hpp"
 #include "runtime/port/scoped_timer.hpp"
 
 namespace keel::client {
@@ -79,19 +80,19 @@ class GroupRouter {
   // Like Dispatcher::call, with a reserve on top of its limits for pending calls. The request names its group.
   void call(Request request, Duration timeout, Completion<Answer> done);
   void close();
+  [[nodiscard]] bool keeps_order() const { return exactly_once_; }
   [[nodiscard]] std::size_t pending_bytes() const { return calls_.bytes(); }
   [[nodiscard]] const Error& trouble() const { return lines_.trouble(); }
 
  private:
   using Call = PendingCall;
   struct Route {
-    ClientSession session;
+    SendQueue queue;
     NodeId leader = nobody;  // the group's leader, or a host that was said to have the group
     std::size_t server = 0;  // the server that was asked last, until it refuses
     std::size_t calls = 0;
-    std::size_t bytes = 0;                 // total size of the pending commands and queries
-    std::set<std::uint64_t> waiting = {};  // ids of the calls that are to be sent
-    int failures = 0;                      // since the last success
+    std::size_t bytes = 0;  // total size of the pending commands and queries
+    int failures = 0;       // since the last success
     std::optional<Error> last_failure = {};
     Instant failed_at = {};
     TimerId pause = {};    // nothing is sent while this timer is set
@@ -110,7 +111,7 @@ class GroupRouter {
   void pause(GroupId group, Duration time);
   void resume_unconnected();
   void expire(std::uint64_t id);
-  void fail_waiting(Route& route, const Error& why, bool only_numberless);
+  void fail_waiting(Route& route, const Error& why, bool only_of_session);
   void finish(std::uint64_t id, Result<Answer> result);
 
   Executor& executor_;

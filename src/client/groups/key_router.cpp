@@ -32,11 +32,12 @@ void KeyRouter::call(std::string key, Request request, Duration timeout, Complet
   const GroupId group = group_of(key);
   // The GroupRouter limits the calls that it has, so that those for one range cannot shut out the others.
   const std::size_t waiting_bytes = calls_.bytes() - std::min(calls_.bytes(), groups_.pending_bytes());
-  if (auto room = check_room_for_call(waiting_.size(), waiting_bytes, request.body.size()); !room && group == GroupId())
+  if (auto room = check_room_for_call(waiting_.size() + held_.size(), waiting_bytes, request.body.size());
+      !room && (group == GroupId() || arriving_.contains(group)))
     return done(std::unexpected(std::move(room).error()));
   Call& call = calls_.add(std::move(request), timeout, std::move(done));
   call.key = key;  // a copy, without the capacity of a long key
-  if (group != GroupId()) return send(call, group);
+  if (group != GroupId()) return send_in_order(call, group);
   waiting_.insert(call.request.id);
   look_up();
 }
@@ -76,9 +77,51 @@ void KeyRouter::learn_unconfirmed(FoundRange range, std::string_view key, GroupI
   learn(range);
 }
 
+void KeyRouter::send_in_order(Call& call, GroupId group) {
+  const auto others = arriving_.find(group);
+  if (!keeps_order(call) || others == arriving_.end() || *others->second.begin() >= call.request.id)
+    return send(call, group);
+  waiting_.erase(call.request.id);
+  held_.insert(call.request.id);
+  expect_at(call, group);
+}
+
+// Moves the call to the `arriving_` of this group, or of none.
+void KeyRouter::expect_at(Call& call, GroupId group) {
+  const GroupId before = std::exchange(call.moves_to, group);
+  if (before == group) return;
+  if (group != GroupId()) arriving_[group].insert(call.request.id);
+  if (before == GroupId()) return;
+  const auto others = arriving_.find(before);
+  others->second.erase(call.request.id);
+  if (others->second.empty()) arriving_.erase(others);
+  if (!held_.empty() && !release_.is_set() && !is_closed_) release_.after(Duration(), [this] { release_held(); });
+}
+
+// Call this when routes have changed. A command that its own range has refused holds up no other.
+void KeyRouter::follow_routes() {
+  for (auto& [id, call] : calls_) {
+    if (!keeps_order(call)) continue;
+    const GroupId group = group_of(call.key);
+    const bool is_on_its_way = group != GroupId() && group != call.sent_to && group != call.refused_by;
+    expect_at(call, is_on_its_way ? group : GroupId());
+    if (!is_on_its_way && held_.erase(id) != 0) waiting_.insert(id);
+  }
+  if (!held_.empty()) release_.after(Duration(), [this] { release_held(); });
+}
+
+void KeyRouter::release_held() {
+  for (const std::uint64_t id : std::set(held_)) {
+    if (held_.contains(id)) send_in_order(calls_.at(id), calls_.at(id).moves_to);
+  }
+}
+
 void KeyRouter::send(Call& call, GroupId group) {
   const std::uint64_t id = call.request.id;
   waiting_.erase(id);
+  held_.erase(id);
+  expect_at(call, GroupId());
+  call.sent_to = group;
   Request request = call.request;
   request.group = group;
   groups_.call(std::move(request), call.deadline - executor_.now(),
@@ -87,6 +130,7 @@ void KeyRouter::send(Call& call, GroupId group) {
 
 void KeyRouter::answered(std::uint64_t id, GroupId group, Result<Answer> answer) {
   Call& call = calls_.at(id);
+  call.sent_to = GroupId();
   const bool may_have_moved =
       !answer && (answer.error().code == ErrorCode::wrong_range || answer.error().code == ErrorCode::not_found);
   if (!answer && is_temporary(answer.error().code) && doubted_.size() < max_ranges) {
@@ -100,6 +144,10 @@ void KeyRouter::answered(std::uint64_t id, GroupId group, Result<Answer> answer)
   call.refusal = std::move(answer).error();
   call.refused_after = lookups_;
   call.needs_fresh = false;
+  if (call.moves_to != GroupId()) {  // later commands wait for this one, which must not depend on another lookup
+    held_.insert(id);
+    return release_.after(Duration(), [this] { release_held(); });
+  }
   waiting_.insert(id);
   look_up();
 }
@@ -122,6 +170,8 @@ void KeyRouter::verify_route(RangeQuestion question) {
     if (found && question.needs_fresh) learn_all(*found);
     if (found && !question.needs_fresh && narrows_route(found->front(), question.key))
       learn_unconfirmed(found->front(), question.key, GroupId());
+    follow_routes();
+    look_up();
     is_verifying_ = false;
     verify_routes();
   };
@@ -191,6 +241,7 @@ void KeyRouter::looked_up(const RangeQuestion& question, const Result<Answer>& a
     learn_all(*found);
   }
   if (found) asked_for_ = 0;
+  follow_routes();
   for (const std::uint64_t id : std::set(waiting_)) {
     if (waiting_.contains(id)) resume(calls_.at(id), question, found);
   }
@@ -215,7 +266,7 @@ void KeyRouter::resume(Call& call, const RangeQuestion& question, const Result<F
     return;
   }
   const GroupId group = group_of(call.key);
-  if (group != GroupId() && group != call.refused_by) return send(call, group);
+  if (group != GroupId() && group != call.refused_by) return send_in_order(call, group);
   const bool is_confirmed = question.needs_fresh && lookups_ > call.refused_after &&
                             std::ranges::count(*found, call.refused_by, &FoundRange::group) != 0;
   call.needs_fresh = group != GroupId();
@@ -223,6 +274,9 @@ void KeyRouter::resume(Call& call, const RangeQuestion& question, const Result<F
 }
 
 void KeyRouter::expire(std::uint64_t id) {
+  if (held_.contains(id))
+    return finish(
+        id, fail(ErrorCode::overloaded, "timed out unsent: earlier commands have not reached the key's new range"));
   if (!waiting_.contains(id)) return;
   const std::string& why = trouble_.empty() ? groups_.trouble().message : trouble_;
   finish(id, fail(ErrorCode::no_leader, "the range of the key was not found in time: " + why));
@@ -230,13 +284,17 @@ void KeyRouter::expire(std::uint64_t id) {
 
 void KeyRouter::finish(std::uint64_t id, Result<Answer> result) {
   waiting_.erase(id);
-  calls_.finish(calls_.find(id), no_session_, std::move(result));
+  held_.erase(id);
+  expect_at(calls_.at(id), GroupId());
+  calls_.take(calls_.find(id)).done(std::move(result));
 }
 
 void KeyRouter::close() {
   is_closed_ = true;
   executor_.cancel(next_lookup_);
   executor_.cancel(next_verification_);
+  release_.cancel();
+  waiting_.merge(held_);
   while (!waiting_.empty())
     finish(*waiting_.begin(), fail(ErrorCode::stopping, "this client was closed"));
 }

@@ -36,6 +36,7 @@ std::string_view to_string(ErrorCode code) {
     case ErrorCode::denied: return "denied";
     case ErrorCode::wrong_range: return "wrong_range";
     case ErrorCode::rejected: return "rejected";
+    case ErrorCode::reply_lost: return "reply_lost";
   }
   return "unknown";
 }

@@ -57,6 +57,7 @@ inline constexpr std::array error_codes{
     ErrorCode::denied,
     ErrorCode::wrong_range,
     ErrorCode::rejected,
+    ErrorCode::reply_lost,
 };
 
 [[nodiscard]] inline std::uint8_t number_of(ErrorCode code) {

@@ -85,6 +85,11 @@ template <class Value>
 [[nodiscard]] Reply encode_range_reply(Result<Reply> reply);
 // Errors: `wrong_range`, `rejected`.
 [[nodiscard]] Result<Reply> decode_range_reply(Reply reply);
+// Replaces the error `reply_lost`, because only the reply could say whether the range has refused the command.
+[[nodiscard]] inline Error lost_range_reply() {
+  return {ErrorCode::exists,
+          "the command has reached its range, but the reply is no longer kept; it may have been applied"};
+}
 
 // For messages: from "a" to "m".
 [[nodiscard]] std::string describe(const KeyRange& range);

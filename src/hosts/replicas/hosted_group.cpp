@@ -124,6 +124,8 @@ void HostedGroup::handle(client::Request request, Completion<client::Answer> don
   if (!is_range() || request.kind != client::RequestKind::command)
     return service().handle(std::move(request), std::move(done));
   service().handle(std::move(request), [done = std::move(done)](client::Answer answer) mutable {
+    if (answer.error == ErrorCode::reply_lost)
+      return done(client::Answer{answer.id, answer.leader, {}, lost_range_reply().code, lost_range_reply().message});
     if (answer.error) return done(std::move(answer));
     auto reply = decode_range_reply(std::move(answer.body));
     if (!reply) return done(client::Answer{answer.id, answer.leader, {}, reply.error().code, reply.error().message});
@@ -135,6 +137,7 @@ void HostedGroup::handle(client::Request request, Completion<client::Answer> don
 Completion<Applied> HostedGroup::decoding_reply(Completion<Applied> done) const {
   if (!is_range() || !done) return done;
   return [done = std::move(done)](Result<Applied> applied) mutable {
+    if (!applied && applied.error().code == ErrorCode::reply_lost) return done(std::unexpected(lost_range_reply()));
     if (!applied) return done(std::move(applied));
     auto reply = decode_range_reply(std::move(applied->reply));
     done(reply ? Result<Applied>(Applied{std::move(*reply), applied->position, std::move(applied->context)})

@@ -244,6 +244,7 @@ void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin&
   });
   if (state) {
     stack_->checkpoints->set_next_snapshot(std::move(*state));
+    inner().omit_kept_replies();  // all replicas must offer the same state
     state = with_split_head(Index(), inner().snapshot().value());
   } else {
     attempt.result = std::unexpected(state.error());
@@ -301,7 +302,7 @@ void SplitMachine::offer_range(const std::shared_ptr<Batch>& batch, const Origin
   range_->open_split(child, birth.position.index, std::move(changed), [=, this](Result<RangeOffer> offer) {
     if (!offer) return end_part(batch, std::unexpected(std::move(offer).error()));
     const KeyRange keys = *child.range;
-    if (options_.sessions) offer->state.values = SessionTable(*options_.sessions, true).values();
+    if (options_.sessions) offer->state.values = SessionTable(*options_.sessions, true).all_values();
     timers->add_values_between(keys.begin, keys.end, offer->state.values);
     split_listener_.deliver(group_, child, birth, std::move(*offer), [=, this](const Result<SplitOutcome>& outcome) {
       if (!outcome) return end_part(batch, std::unexpected(outcome.error()));

@@ -44,14 +44,14 @@ void ForwardServer::append(NodeId from, const ForwardRequest& request, const Res
       return fail(ErrorCode::no_leader, "the sender has judged this command by an old access list");
     if (auto refused = versions.check_command(request.kind, request.command.bytes()))
       return std::unexpected(std::move(*refused));
-    if (auto refused = space.check_command(request.kind, request.command.bytes()))
+    const Envelope envelope{
+        .session = request.session, .sequence = request.sequence, .origin = from, .origin_tag = request.tag};
+    if (auto refused = proposer.check_space(request.kind, request.command.bytes(), envelope))
       return std::unexpected(std::move(*refused));
     const std::optional<Term> term =
         request.expected_term == Term() ? std::nullopt : std::optional(request.expected_term);
     // The command is copied, because a duplicate of the message that is delivered elsewhere may share its bytes.
-    return proposer.propose(
-        request.kind, wire::copy_command(request.command.bytes()),
-        {.session = request.session, .sequence = request.sequence, .origin = from, .origin_tag = request.tag}, term);
+    return proposer.propose(request.kind, wire::copy_command(request.command.bytes()), envelope, term);
   };
   const auto position = attempt();
   ForwardReply reply{.tag = request.tag, .position = position.value_or(LogPosition{})};

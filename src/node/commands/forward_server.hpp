@@ -6,7 +6,6 @@
 #include "node/members/member_changes.hpp"
 #include "node/state/runtime.hpp"
 #include "node/storage/data_gate.hpp"
-#include "node/storage/log_space.hpp"
 #include "node/storage/versions.hpp"
 
 namespace keel {
@@ -14,7 +13,6 @@ namespace keel {
 struct ForwardServerNeeds {
   Runtime& node;
   Messenger& messenger;
-  LogSpace& space;
   Versions& versions;
   DataGate& gate;
   Proposer& proposer;

@@ -26,6 +26,7 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
     return fail(ErrorCode::overloaded, "the leader's state machine is far behind its log; try again later");
   if (stack.has_sessions_twice && (kind == EntryKind::session || envelope.session != 0))
     KEEL_TRY(check_use(stack, MachineUse::session));
+  KEEL_TRY(check_order(envelope, kind, payload.bytes()));
   if (kind == EntryKind::session && envelope.session == 0 && has_level_two(raft)) {
     const auto terms = call_machine<std::string>([this] { return machine.session_terms(); });
     if (terms && !terms->empty()) {
@@ -50,7 +51,25 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
   if (kind == EntryKind::hold) holds.proposed(*position, std::move(*table));
   space.appended(bytes);
   backlog_.appended(*position, bytes);
+  order_.appended(position->term, kind, envelope);
   return position;
+}
+
+std::optional<Error> Proposer::check_space(EntryKind kind, ByteView command, const Envelope& envelope) {
+  std::optional<Error> refusal = space.check_command(kind, command);
+  if (refusal && !space.takes_ordinary_command(command.size())) order_.refused_for_space(raft.term(), envelope);
+  return refusal;
+}
+
+// A command that frees space must not wait behind commands that wait for space. It passes them, and gets a floor that
+// keeps them from being applied after it.
+Result<void> Proposer::check_order(Envelope& envelope, EntryKind kind, ByteView command) {
+  if (!order_.is_early(raft.term(), envelope)) return {};
+  if (!order_.waits_for_space(raft.term(), envelope) || !space.is_admitted_deletion(kind, command))
+    return fail(ErrorCode::overloaded, "earlier commands of the session must be appended first; try again");
+  const std::uint64_t number = SessionSequence(envelope.sequence).number();
+  envelope.sequence = session_sequence(number, number);
+  return {};
 }
 
 // Limits the unapplied entries, because only applied entries can be compacted. The limits on waiting commands are not

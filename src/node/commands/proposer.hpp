@@ -8,6 +8,7 @@
 
 #include "keel/port/executor.hpp"
 #include "keel/raft/entry.hpp"
+#include "node/commands/append_order.hpp"
 #include "node/identity/founding.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/log_clock.hpp"
@@ -106,6 +107,8 @@ class Proposer : private ProposerNeeds {
 
   [[nodiscard]] Result<LogPosition> propose(EntryKind kind, Payload payload, Envelope envelope,
                                             std::optional<Term> expected);
+  // Why the log has no room for a caller's command. Call this before `propose`.
+  [[nodiscard]] std::optional<Error> check_space(EntryKind kind, ByteView command, const Envelope& envelope);
   [[nodiscard]] bool holds_commands() const;
   // `resume` submits the command again.
   void hold(std::size_t bytes, Task resume);
@@ -123,9 +126,11 @@ class Proposer : private ProposerNeeds {
     return !node.steady().holds() && raft.role() == RoleName::leader && state.awaits_era();
   }
   [[nodiscard]] bool is_far_ahead_of_machine();
+  [[nodiscard]] Result<void> check_order(Envelope& envelope, EntryKind kind, ByteView command);
 
   HeldCommands held_;
   Backlog backlog_;
+  AppendOrder order_;
 };
 
 }  // namespace keel

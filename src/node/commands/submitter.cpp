@@ -53,12 +53,11 @@ void Submitter::submit_own(ByteView bytes, SubmitOptions&& submitted, Completion
     return node.guard([&] { submit_with_data(bytes, std::move(submitted), std::move(done)); });
   std::optional<Result<LogPosition>> proposed;
   node.feed_replication([&] {
-    if (auto no_space = space.check_command(submitted.kind, bytes)) {
+    const Envelope envelope{.session = submitted.session, .sequence = submitted.sequence};
+    if (auto no_space = proposer.check_space(submitted.kind, bytes, envelope)) {
       proposed = std::unexpected(std::move(*no_space));
     } else if (node.runs()) {
-      proposed =
-          proposer.propose(submitted.kind, wire::copy_command(bytes),
-                           {.session = submitted.session, .sequence = submitted.sequence}, submitted.expected_term);
+      proposed = proposer.propose(submitted.kind, wire::copy_command(bytes), envelope, submitted.expected_term);
     }
   });
   if (!proposed) proposed = fail(ErrorCode::stopping, "this node failed before the command was appended");

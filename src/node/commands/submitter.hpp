@@ -14,7 +14,6 @@
 #include "node/state/forwards.hpp"
 #include "node/state/runtime.hpp"
 #include "node/storage/data_gate.hpp"
-#include "node/storage/log_space.hpp"
 #include "node/storage/versions.hpp"
 
 namespace keel {
@@ -23,7 +22,6 @@ struct SubmitterNeeds {
   Runtime& node;
   const MetadataStore& metadata;
   Messenger& messenger;
-  LogSpace& space;
   Versions& versions;
   DataGate& gate;
   const Health& health;

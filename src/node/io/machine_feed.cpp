@@ -23,6 +23,7 @@ bool has_report(const Entry& entry, ResultReport::Kind kind) {
 
 MachineFeed::MachineFeed(const MachineFeedNeeds& needs) : MachineFeedNeeds(needs) {
   applier.connect(*this);
+  if (machine.stack().is_in_memory) applier.keep_batches_small();
   machine.on_failed_task([this](const Error& why) {
     applier.fail_machine(why);
     if (node.runs()) snapshotter.abandon_save();

@@ -1,6 +1,7 @@
 #include "node/state/applier.hpp"
 
 #include <algorithm>
+#include <iterator>
 
 #include <fmt/format.h>
 
@@ -62,10 +63,10 @@ void Applier::give_up_from(Index first) {
 
 // Drops the entries that were read, and the result of a read in progress.
 void Applier::forget_read() {
+  entries_read_.clear();
   if (applying_) return;
   busy_ = false;
   ++last_call_;
-  entries_read_.clear();
 }
 
 // An older snapshot than the machine's own state also sets the position back.
@@ -100,11 +101,13 @@ void Applier::run(const Raft& raft, const std::weak_ptr<const void>& alive) {
   skip_applied();
   while (has_more() && left_this_turn_.entries > 0 && left_this_turn_.bytes > 0) {
     if (version_ == 0) follow(*raft.configurations().at(std::max(position_, Index(1))));
-    if (!entries_read_.empty()) {
-      apply_batch(std::exchange(entries_read_, {}), alive);
+    if (!entries_read_.empty() && entries_read_.front().index == position_.next()) {
+      apply_batch(take_read(), alive);
       continue;
     }
-    const auto cached = raft.cached({position_.next(), end()}, left_this_turn_.bytes);
+    entries_read_.clear();  // the last batch has ended early
+    const auto cached =
+        raft.cached(IndexRange{position_.next(), end()}.first_few(batch_entries()), left_this_turn_.bytes);
     if (cached.empty()) {
       read_entries(raft, alive);
     } else {
@@ -114,6 +117,16 @@ void Applier::run(const Raft& raft, const std::weak_ptr<const void>& alive) {
     }
   }
   running_ = false;
+}
+
+// One read may fill several batches.
+std::vector<Entry> Applier::take_read() {
+  const std::size_t count = std::min<std::size_t>(batch_entries(), end() - position_);
+  if (entries_read_.size() <= count) return std::exchange(entries_read_, {});
+  const auto rest = entries_read_.begin() + static_cast<std::ptrdiff_t>(count);
+  std::vector<Entry> entries(std::move_iterator(entries_read_.begin()), std::move_iterator(rest));
+  entries_read_.erase(entries_read_.begin(), rest);
+  return entries;
 }
 
 // `raft` lives as long as what `alive` guards.
@@ -210,6 +223,7 @@ void Applier::finish_batch(Result<Replies>&& replies) {
   }
   busy_ = false;
   position_ = batch_end();
+  if (!replies->empty()) size_next_batch(*replies);
   if (!commands_.empty() || passes_empty_batches_) machine_index_ = position_;
   std::size_t next = 0;
   for (const Entry& entry : batch_) {
@@ -219,6 +233,14 @@ void Applier::finish_batch(Result<Replies>&& replies) {
   }
   commands_.clear();
   batch_.clear();
+}
+
+void Applier::size_next_batch(const Replies& replies) {
+  std::size_t bytes = 0;
+  for (const Reply& reply : replies)
+    bytes += reply.size();
+  const std::size_t fitting = limits_.bytes / std::max<std::size_t>(bytes / replies.size(), 1);
+  next_batch_ = std::clamp<std::size_t>(fitting, 1, std::max(next_batch_, 2 * batch_.size()));
 }
 
 void Applier::fail_machine(Error error) {

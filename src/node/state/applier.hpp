@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <vector>
@@ -59,6 +60,9 @@ class Applier {
   Applier(LogStore& log, StateMachine& machine, Limits limits, AtStart start);
   // Call this before `run`.
   void connect(ApplySink& sink) { sink_ = &sink; }
+  // For a machine in memory, to which a batch costs nothing. Such batches stay so small that little memory is needed
+  // even if the replies suddenly become large.
+  void keep_batches_small() { largest_batch_ = std::min<std::size_t>(largest_batch_, 256); }
 
   // Adds entries that are committed, and durable on this node. Each range starts where the previous one ended.
   void extend(IndexRange range);
@@ -132,15 +136,22 @@ class Applier {
   void recall(std::span<const Entry> entries);
   void apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive);
   void finish_batch(Result<Replies>&& replies);
+  [[nodiscard]] std::vector<Entry> take_read();
+  void size_next_batch(const Replies& replies);
   void cut_batch(std::vector<Entry>& entries);
   void follow(const Configuration& configuration);
   [[nodiscard]] Index end() const { return std::min(target_, pause_after_); }
+  [[nodiscard]] std::size_t batch_entries() const { return std::min(next_batch_, largest_batch_); }
   [[nodiscard]] Index batch_end() const { return batch_.back().index; }
 
   LogStore& log_;
   StateMachine& machine_;
   Limits limits_;
   Limits left_this_turn_;
+  // The replies of a batch are all in memory at once, and their size is known only afterwards. So batches begin small,
+  // and grow while their replies stay below `limits_.bytes`.
+  std::size_t largest_batch_ = limits_.entries;
+  std::size_t next_batch_ = 64;  // in entries
   ApplySink* sink_ = nullptr;
   WeakSelf<Applier> self_;
   Index position_;

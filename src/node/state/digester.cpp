@@ -49,6 +49,7 @@ void MachineDigester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t
   if (job_ != job || !job->has_none) return;  // the machine may stop the node from inside any call
   if (!may_snapshot) return finish(MachineReport::no_digest, 0);
   machine_.use_format_level(format_level);
+  machine_.omit_kept_replies();
   auto source = machine_.snapshot();
   if (job_ != job) return;
   if (!source) return finish(MachineReport::no_digest, 0);

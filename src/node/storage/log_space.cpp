@@ -61,8 +61,7 @@ std::optional<Error> LogSpace::check_command(EntryKind kind, ByteView command) {
         "correct the program. The last attempt: " +
             room.unsaved()->why};
   }
-  if (!fits(SpaceUse::command, command.size()) ||
-      (is_shared() && !shared_->majority_stores(SpaceUse::command, command.size()))) {
+  if (!has_room_for(command.size())) {
     if (auto refusal = check_reserves(kind, command)) return refusal;
   }
   return is_shared() ? shared_->check_backlog(kind) : std::nullopt;

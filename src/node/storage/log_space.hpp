@@ -44,6 +44,14 @@ class LogSpace : private LogSpaceNeeds {
 
   // Why a leader must not append this command.
   [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command);
+  [[nodiscard]] bool takes_ordinary_command(std::size_t bytes) {
+    return !room.is_unsaved_too_long() && has_room_for(bytes);
+  }
+  // Whether a command that `check_command` has just accepted frees space. The state machine is not asked a second time,
+  // because one on a busy thread says yes only once.
+  [[nodiscard]] bool is_admitted_deletion(EntryKind kind, ByteView command) {
+    return !takes_ordinary_command(command.size()) || use_of(kind, command) == SpaceUse::deletion;
+  }
   // Why a leader must not append a configuration with this access list.
   [[nodiscard]] std::optional<Error> check_configuration(const AccessList& access) const;
   void appended(std::uint64_t bytes);
@@ -75,6 +83,10 @@ class LogSpace : private LogSpaceNeeds {
     const std::uint64_t free = free_bytes();
     if (fits_above(usable_by(use, free), floor(use), bytes)) return Shortage::none;
     return fits_above(free, floor(use), bytes) ? Shortage::snapshot : Shortage::log_store;
+  }
+  [[nodiscard]] bool has_room_for(std::size_t command_bytes) {
+    return fits(SpaceUse::command, command_bytes) &&
+           (!is_shared() || shared_->majority_stores(SpaceUse::command, command_bytes));
   }
   [[nodiscard, gnu::cold]] std::optional<Error> check_reserves(EntryKind kind, ByteView command);
   [[nodiscard]] bool has_left(std::uint64_t bytes) const;

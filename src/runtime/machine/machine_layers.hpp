@@ -14,18 +14,21 @@ namespace keel {
 // The wrappers that options ask for, in their order. A Replica, a Host and the C interface all get theirs from here.
 class MachineLayers {
  public:
+  static constexpr int most_query_threads = 256;
+
   struct Wanted {
     bool thread = false;
     Executor* lent_thread = nullptr;  // in place of `thread`
     std::optional<SessionLimits> sessions = {};
     // Adds a host's wrappers, which must see the snapshots of a machine in memory without the table of sessions.
     std::function<StateMachine&(StateMachine&)> for_splits = {};
-    std::size_t query_threads = 0;  // with `thread`
+    std::size_t query_threads = 0;            // with `thread` or `lent_thread`
+    std::function<bool()> has_due_task = {};  // whether a task waits for `lent_thread`
   };
 
   MachineLayers(StateMachine& own, const Wanted& wanted) : outermost_(&own) {
     if (wanted.lent_thread != nullptr) {
-      outermost_ = &threaded_.emplace(own, *wanted.lent_thread);
+      outermost_ = &threaded_.emplace(own, *wanted.lent_thread, wanted.query_threads, wanted.has_due_task);
     } else if (wanted.thread) {
       outermost_ = &threaded_.emplace(own, wanted.query_threads);
     }

@@ -28,7 +28,6 @@ using Bytes = std::vector<std::byte>;
 // A snapshot begins with this head: u64 magic, u32 format, u64 size of the table, u64 checksum (XXH3-64) of the table.
 // The table follows, and then the inner machine's snapshot.
 constexpr std::uint64_t magic = 0x31534553'4c45454bULL;  // "KEELSES1"
-constexpr std::uint32_t format = 1;
 constexpr std::uint64_t head_size = sessions_head_size;
 constexpr std::uint64_t max_table_size = 4ull << 30;
 
@@ -37,18 +36,28 @@ constexpr std::uint64_t max_table_size = 4ull << 30;
 constexpr std::size_t max_in_transaction = 256;
 
 struct Head {
+  SessionTable::Format format;
   std::uint64_t size;
   std::uint64_t checksum;
 };
 
-Bytes with_head(const Bytes& table) {
+struct SavedTable {
+  SessionTable::Format format;
   Bytes bytes;
-  ByteWriter out(bytes);
+};
+
+// The head is written last, so that the table is not copied.
+Bytes save_with_head(const SessionTable& table, bool with_cache = true) {
+  Bytes bytes(head_size);
+  ByteWriter body(bytes);
+  table.save(body, with_cache);
+  Bytes head;
+  ByteWriter out(head);
   out.put(magic);
-  out.put(format);
-  out.put(std::uint64_t{table.size()});
-  out.put(wire::checksum_of(table));
-  out.bytes(table);
+  out.put(std::uint32_t{std::to_underlying(table.format())});
+  out.put(std::uint64_t{bytes.size() - head_size});
+  out.put(wire::checksum_of(ByteView(bytes).subspan(head_size)));
+  std::ranges::copy(head, bytes.begin());
   return bytes;
 }
 
@@ -59,24 +68,26 @@ Result<Head> read_head(ByteView bytes) {
                 "the snapshot has no table of sessions: it was saved without a SessionMachine (`sessions`)");
   }
   if (bytes.size() < head_size) return fail(ErrorCode::corrupt, "the snapshot ends too early");
-  if (const auto found = in.take<std::uint32_t>(); found != format) {
+  const auto found = in.take<std::uint32_t>();
+  if (found == 0 || found > std::to_underlying(SessionTable::Format::cached_replies)) {
     return fail(ErrorCode::wrong_version, "the snapshot's table of sessions has format " + std::to_string(found) +
                                               ", which this program cannot read");
   }
-  const Head head{in.take<std::uint64_t>(), in.take<std::uint64_t>()};
+  const Head head{static_cast<SessionTable::Format>(found), in.take<std::uint64_t>(), in.take<std::uint64_t>()};
   if (head.size > max_table_size) return fail(ErrorCode::corrupt, "the snapshot's table of sessions is too large");
   return head;
 }
 
-void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<Bytes> done) {
+void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<SavedTable> done) {
   // A snapshot without sessions may be shorter than the head.
   read_at_most(source, head_size, [source, done = std::move(done)](Result<Bytes> bytes) mutable {
     const Result<Head> head = bytes ? read_head(*bytes) : std::unexpected(std::move(bytes).error());
     if (!head) return done(std::unexpected(head.error()));
-    read_beginning(source, head->size, [sum = head->checksum, done = std::move(done)](Result<Bytes> table) mutable {
-      if (table && wire::checksum_of(*table) != sum)
-        table = fail(ErrorCode::corrupt, "the snapshot's table of sessions does not match its checksum");
-      done(std::move(table));
+    read_beginning(source, head->size, [head = *head, done = std::move(done)](Result<Bytes> table) mutable {
+      if (!table) return done(std::unexpected(std::move(table).error()));
+      if (wire::checksum_of(*table) != head.checksum)
+        return done(fail(ErrorCode::corrupt, "the snapshot's table of sessions does not match its checksum"));
+      done(SavedTable{head.format, std::move(*table)});
     });
   });
 }
@@ -124,7 +135,7 @@ class WithSessions final : public SnapshotSource {
 }  // namespace
 
 std::unique_ptr<SnapshotSource> with_sessions(std::unique_ptr<SnapshotSource> snapshot, const SessionLimits& limits) {
-  return std::make_unique<WithSessions>(std::move(snapshot), with_head(SessionTable(limits).save()));
+  return std::make_unique<WithSessions>(std::move(snapshot), save_with_head(SessionTable(limits)));
 }
 
 bool begins_with_sessions(ByteView snapshot) {
@@ -202,17 +213,21 @@ void SessionMachine::resume() {
 
 // Takes the next commands, up to one that depends on a reply to those before it.
 void SessionMachine::collect() {
-  collected_.clear();
   places_.clear();
   for (; next_ < commands_.size() && !table_->must_wait(commands_[next_]); ++next_) {
-    if (durable_ != nullptr && collected_.size() == max_in_transaction) break;
+    if (durable_ != nullptr && places_.size() == max_in_transaction) break;
     if (auto reply = table_->answer(commands_[next_])) {
       replies_[next_] = std::move(*reply);
     } else {
-      collected_.push_back(commands_[next_]);
       places_.push_back(next_);
     }
   }
+  copies_.clear();
+  collected_ = commands_.subspan(places_.empty() ? 0 : places_.front(), places_.size());
+  if (places_.empty() || places_.back() - places_.front() < places_.size()) return;
+  for (const std::size_t place : places_)
+    copies_.push_back(commands_[place]);
+  collected_ = copies_;
 }
 
 void SessionMachine::apply_collected() {
@@ -232,7 +247,7 @@ void SessionMachine::apply_collected() {
 bool SessionMachine::keep(Replies& replies) {
   if (replies.size() != collected_.size()) return false;
   for (std::size_t i = 0; i < replies.size(); ++i)
-    replies[i] = table_->keep(collected_[i], std::move(replies[i]));
+    table_->keep(collected_[i], replies[i]);
   return true;
 }
 
@@ -250,8 +265,9 @@ void SessionMachine::take(Result<Replies> replies) {
 }
 
 Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {
+  const bool with_cache = !std::exchange(omits_replies_, false);
   KEEL_ASSIGN(auto state, inner().snapshot());
-  return prepend(with_head(table_->save()), std::move(state));
+  return prepend(save_with_head(*table_, with_cache), std::move(state));
 }
 
 std::optional<StateDigest> SessionMachine::quick_digest() const {
@@ -273,13 +289,13 @@ const PassedOver* SessionMachine::commands_passed_over() const { return &table_-
 
 void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   const std::shared_ptr<SnapshotSource> all = std::move(source);
-  read_table(all, [this, all, index, done = std::move(done)](Result<Bytes> table) mutable {
-    auto loaded = table ? table_->load(*table) : std::unexpected(std::move(table).error());
+  read_table(all, [this, all, index, done = std::move(done)](Result<SavedTable> table) mutable {
+    auto loaded = table ? table_->load(table->bytes, table->format) : std::unexpected(std::move(table).error());
     if (!loaded) return done(std::move(loaded));
     table_->loaded_at(index);
     auto rest = remainder_of(all);
     if (durable_ == nullptr) return inner().restore(std::move(rest), index, std::move(done));
-    durable_->restore_and_store(std::move(rest), index, table_->values(), std::move(done));
+    durable_->restore_and_store(std::move(rest), index, table_->all_values(), std::move(done));
   });
 }
 

@@ -96,7 +96,8 @@ class ThreadedMachine::Impl {
   Impl& operator=(const Impl&) = delete;
 
   // Before the first node.
-  void start_helpers(std::size_t count) {
+  void start_helpers(std::size_t count, std::function<bool()> has_due_task = {}) {
+    has_due_task_ = std::move(has_due_task);
     while (helpers_.size() < count)
       helpers_.emplace_back([](Task& task) { (void)catching(task); });
   }
@@ -128,7 +129,7 @@ class ThreadedMachine::Impl {
     work_ = {};
     announced_bytes_ = 0;
     late_answers_.clear();
-    Lane::Helpers helpers{{}, [this] { return thread_->has_due_task(); }};
+    Lane::Helpers helpers{{}, [this] { return thread_ != nullptr ? thread_->has_due_task() : has_due_task_(); }};
     for (ThreadExecutor& each : helpers_)
       helpers.idle.push_back(&each);
     set_lane(std::make_shared<Lane>(*executor, worker_, std::move(helpers)));
@@ -497,6 +498,7 @@ class ThreadedMachine::Impl {
   std::deque<std::shared_ptr<QueryCaller>> queries_;  // unanswered, in order; used on the node's executor
   std::unique_ptr<ThreadExecutor> thread_;            // null with a given executor
   std::deque<ThreadExecutor> helpers_;                // for queries
+  std::function<bool()> has_due_task_;                // of a given executor
   Executor& worker_;
   const std::shared_ptr<MachineExecutor> own_tasks_ =
       std::make_shared<MachineExecutor>(worker_, [this](const Error& why) { abort_from_task(why); });
@@ -508,6 +510,12 @@ ThreadedMachine::ThreadedMachine(StateMachine& inner, Executor* executor)
 
 ThreadedMachine::ThreadedMachine(StateMachine& inner, std::size_t query_threads) : ThreadedMachine(inner, nullptr) {
   impl_->start_helpers(query_threads);
+}
+
+ThreadedMachine::ThreadedMachine(StateMachine& inner, Executor& executor, std::size_t query_threads,
+                                 std::function<bool()> has_due_task)
+    : ThreadedMachine(inner, &executor) {
+  impl_->start_helpers(query_threads, std::move(has_due_task));
 }
 
 ThreadedMachine::~ThreadedMachine() = default;
@@ -556,6 +564,10 @@ void ThreadedMachine::compute_digest(Completion<StateDigest> done) { impl_->comp
 
 void ThreadedMachine::use_format_level(std::uint32_t level) {
   impl_->tell([&machine = inner(), level] { machine.use_format_level(level); });
+}
+
+void ThreadedMachine::omit_kept_replies() {
+  impl_->tell([&machine = inner()] { machine.omit_kept_replies(); });
 }
 
 void ThreadedMachine::use_history(std::uint64_t number) {

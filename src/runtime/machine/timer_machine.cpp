@@ -102,12 +102,13 @@ bool TimerMachine::fires(Command& entry) {
   return true;
 }
 
-// Takes the first remaining command, which is sure to be executed, and all that can be applied with it. A timer that
-// might not fire must not be the first command that a SessionMachine gets in a block: the table of sessions would
-// differ from that of a replica with other batches.
+// Takes the first remaining command, which is sure to be executed, and all that can be applied with it. Below format
+// level 5, a timer that might not fire must not be the first command that a SessionMachine gets in a block: the table of
+// sessions would differ from that of a replica with other batches.
 std::span<Command> TimerMachine::take_part() {
   const bool takes_batches = table_->was_claimed_from() && inner().takes_timer_batches();
-  const bool minds_blocks = takes_batches && has_sessions(inner());
+  const bool minds_blocks = takes_batches && !left_.empty() &&
+                            left_.front().format_level < format_with_cached_replies && has_sessions(inner());
   std::optional<std::uint64_t> begun_block;
   std::size_t size = 0;
   for (; size < left_.size(); ++size) {

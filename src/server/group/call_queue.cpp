@@ -6,13 +6,15 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/timeout.hpp"
 #include "keel/port/call_options.hpp"
+#include "runtime/machine/stack.hpp"
 #include "server/group/command_batch.hpp"
 #include "server/group/queued_call.hpp"
+#include "server/group/session_line.hpp"
 
 namespace keel {
 namespace {
 
-// So many commands in a row get a record each, because a batch costs three allocations. Each batch then has room for
+// So many commands in a row get a record each, because a shared one may stay nearly empty. Each batch then has room for
 // `batch_growth` times the commands before it, which bounds the room that is never used.
 constexpr std::size_t lone_commands = 2;
 constexpr std::size_t batch_growth = 5;
@@ -193,14 +195,17 @@ void CallQueue::submit(std::string_view command, const CallOptions& options, Com
     return answers->add(std::move(done), std::unexpected(std::move(admitted).error()));
   }
   const Instant deadline = deadline_after(options.timeout);
-  if (is_exactly_once_ || options.expected_term) [[unlikely]] {
-    return batcher_->add_commands(
-        starter(lone_call(command, deadline, std::move(done), answers, std::move(context), options.expected_term)));
-  }
   const auto alone = [&] {
-    return starter(CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context)));
+    if (is_exactly_once_) {
+      auto batch = std::make_shared<CommandBatch>(*this, 1, command.size(), options.expected_term);
+      batch->add(command, deadline, std::move(done), answers, std::move(context));
+      return CommandBatch::starter(std::move(batch));
+    }
+    auto call = CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context));
+    call->expect(options.expected_term);
+    return starter(std::move(call));
   };
-  if (command.size() > CommandBatch::largest_command) return batcher_->add_commands(alone());
+  if (command.size() > CommandBatch::largest_command || options.expected_term) return batcher_->add_commands(alone());
   batcher_->gather_command([&](std::size_t& run) {
     if (run > lone_commands && !open_batch_->suits(deadline)) run = 0;
     if (run < lone_commands) return alone();
@@ -216,20 +221,37 @@ void CallQueue::submit(std::string_view command, const CallOptions& options, Com
   });
 }
 
-std::unique_ptr<Retry> CallQueue::lone_call(std::string_view command, Instant deadline, Completion<Applied>&& done,
-                                            Answers* answers, Context&& context, std::optional<Term> expected_term) {
-  if (is_exactly_once_)
-    return shared_session_call(command, deadline, std::move(done), answers, std::move(context), expected_term);
-  auto call = CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context));
-  call->expect(expected_term);
-  return call;
+void CallQueue::submit(std::shared_ptr<Session> session, std::string_view command, Duration timeout,
+                       Completion<Applied> done, Context context, std::optional<Term> expected_term) {
+  if (!admit(command.size(), done)) return;
+  auto batch = std::make_shared<CommandBatch>(*this, 1, command.size(), expected_term, std::move(session));
+  batch->add(command, deadline_after(timeout), std::move(done), nullptr, std::move(context));
+  batcher_->add_commands(CommandBatch::starter(std::move(batch)));
+}
+
+// The session's first command opens it in the log.
+void CallQueue::open_session(Completion<std::shared_ptr<Session>> done) {
+  post([this, done = std::move(done)]() mutable {
+    if (closed_) return done(fail(ErrorCode::stopping, "this replica is closed"));
+    if (!has_sessions_) return done(std::unexpected(no_sessions_error()));
+    done(std::make_shared<Session>(*this));
+  });
+}
+
+// Commands that were admitted before `close` may start after it, and must join those that still wait.
+std::shared_ptr<CallQueue::Session> CallQueue::shared_session() {
+  std::shared_ptr<Session> session = shared_session_.lock();
+  if (session != nullptr || !is_exactly_once_) return session;
+  shared_session_ = session = std::make_shared<Session>(*this);
+  if (!closed_) kept_session_ = session;
+  return session;
 }
 
 void CallQueue::continue_alone(std::string_view command, Instant deadline, Completion<Applied>&& done, Answers* answers,
                                Context&& context, std::optional<Term> expected_term, Error* failure) {
-  if (failure == nullptr)
-    return start(lone_call(command, deadline, std::move(done), answers, std::move(context), expected_term));
   auto call = CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context));
+  call->expect(expected_term);
+  if (failure == nullptr) return start(std::move(call));
   CommandCall& failed = *call;
   failed.end_attempt(std::move(call), std::unexpected(std::move(*failure)));
 }
@@ -282,7 +304,7 @@ void CallQueue::start(std::unique_ptr<Retry> call) {
 
 void CallQueue::close() {
   closed_ = true;
-  shared_session_ = nullptr;  // which closes it, after its last command
+  kept_session_ = nullptr;  // which closes it, after its last command
 }
 
 void CallQueue::stop() {
@@ -290,7 +312,8 @@ void CallQueue::stop() {
   is_stopped_ = true;
   batcher_->close();
   retries_.end();
-  awaiting_session_.end();
+  for (const std::shared_ptr<SessionLine>& line : std::vector(lines_))
+    line->stop();
   admission_.end();
 }
 

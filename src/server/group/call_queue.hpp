@@ -20,7 +20,7 @@ namespace keel {
 // answered on the executor. Tasks on the executor refer to this object, so they must be destroyed before it.
 class CallQueue {
  public:
-  // A session is closed when its last reference is released, which must be before the queue is destroyed.
+  // A session is closed when its last reference is released.
   class Session;
 
   // Runs callbacks later, outside the node's turn.
@@ -54,12 +54,12 @@ class CallQueue {
               Context context = {}) {
     submit(command, CallOptions{timeout}, std::move(done), answers, std::move(context));
   }
-  void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done,
+  void submit(std::shared_ptr<Session> session, std::string_view command, Duration timeout, Completion<Applied> done,
               Context context = {}, std::optional<Term> expected_term = {});
   using Results = std::vector<Result<Applied>>;
   void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done,
                   std::optional<Term> expected_term = {});
-  void open_session(Duration timeout, Completion<std::shared_ptr<Session>> done);
+  void open_session(Completion<std::shared_ptr<Session>> done);
   void read(ReadOptions options, Completion<ReadPoint> done);
   // A read, and then `query` where the state may be read. `query` must not throw. It has run if `done` gets no error,
   // and it never runs during or after `done`.
@@ -88,7 +88,7 @@ class CallQueue {
   class Call;
   class CommandBatch;
   class CommandCall;
-  class SessionCall;
+  class SessionLine;
   class ReadCall;
   class QueryCall;
   class MembersCall;
@@ -107,14 +107,8 @@ class CallQueue {
   // Takes over an admitted command from a batch. `failure` is what the node has answered; null if it was not asked.
   void continue_alone(std::string_view command, Instant deadline, Completion<Applied>&& done, Answers* answers,
                       Context&& context, std::optional<Term> expected_term, Error* failure);
-  // These two make the record of an admitted command that is in no batch.
-  [[nodiscard]] std::unique_ptr<Retry> lone_call(std::string_view command, Instant deadline, Completion<Applied>&& done,
-                                                 Answers* answers, Context&& context,
-                                                 std::optional<Term> expected_term);
-  [[nodiscard]] std::unique_ptr<Retry> shared_session_call(std::string_view command, Instant deadline,
-                                                           Completion<Applied>&& done, Answers* answers,
-                                                           Context&& context, std::optional<Term> expected_term);
-  void open_shared_session();
+  // On the executor. The session of ReplicaOptions::exactly_once; null without that option.
+  [[nodiscard]] std::shared_ptr<Session> shared_session();
   // Leaves `done` empty.
   static void deliver(Completion<Applied>& done, Answers* answers, Result<Applied>&& result);
 
@@ -129,12 +123,11 @@ class CallQueue {
   Retries retries_{executor_};
 
   bool is_exactly_once_ = false;
-  bool is_opening_session_ = false;
-  std::shared_ptr<Session> shared_session_;     // null until a command needs it, and again when it has expired
-  std::shared_ptr<const Error> opening_error_;  // of the last attempt to open it; may be null
-  Retries awaiting_session_{executor_};         // or for a number; in `retries_` they could hold up what they wait for
+  std::weak_ptr<Session> shared_session_;  // null until a command needs it
+  std::shared_ptr<Session> kept_session_;  // the same, until `close`
 
   const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
+  std::vector<std::shared_ptr<SessionLine>> lines_;  // of all sessions; declared last, because they hold calls
 };
 
 }  // namespace keel

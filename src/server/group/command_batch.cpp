@@ -4,10 +4,13 @@
 #include <utility>
 
 #include "core/base/byte_text.hpp"
+#include "server/group/session_line.hpp"
 
 namespace keel {
 
-CallQueue::CommandBatch::CommandBatch(CallQueue& queue, std::size_t count, std::size_t size) : queue_(queue) {
+CallQueue::CommandBatch::CommandBatch(CallQueue& queue, std::size_t count, std::size_t size,
+                                      std::optional<Term> expected_term, std::shared_ptr<Session> session)
+    : queue_(queue), expected_term_(expected_term), session_(std::move(session)) {
   slots_.reserve(count);
   gathered_.reserve(count * size);
 }
@@ -15,9 +18,8 @@ CallQueue::CommandBatch::CommandBatch(CallQueue& queue, std::size_t count, std::
 CallQueue::CommandBatch::CommandBatch(CallQueue& queue, std::vector<std::string> commands, Instant deadline,
                                       std::optional<Term> expected_term, Completion<Results> done)
     : queue_(queue),
-      listed_(std::move(commands)),
       expected_term_(expected_term),
-      makes_first_attempt_(!expected_term && !queue.is_exactly_once_),
+      listed_(std::move(commands)),
       results_(listed_.size()),
       all_done_(std::move(done)) {
   slots_.reserve(listed_.size());
@@ -28,7 +30,7 @@ CallQueue::CommandBatch::CommandBatch(CallQueue& queue, std::vector<std::string>
 // A command that is still pending never reached the node.
 CallQueue::CommandBatch::~CommandBatch() {
   for (std::size_t place = 0; place < slots_.size(); ++place) {
-    if (slots_[place].is_pending) answer(place, fail(ErrorCode::stopping, "this replica is closed"));
+    if (slots_[place].is_pending) end(place, fail(ErrorCode::stopping, "this replica is closed"));
   }
   if (all_done_) all_done_(std::move(results_));
 }
@@ -50,7 +52,9 @@ std::string_view CallQueue::CommandBatch::command(std::size_t place) const {
 }
 
 void CallQueue::CommandBatch::start(const std::shared_ptr<CommandBatch>& self) {
-  const Instant now = makes_first_attempt_ ? queue_.executor_.now() : Instant::max();  // past every deadline
+  if (session_ == nullptr) session_ = queue_.shared_session();
+  if (session_ != nullptr) return session_->line().add(self);
+  const Instant now = queue_.executor_.now();
   for (std::size_t place = 0; place < slots_.size(); ++place) {
     const Slot& slot = slots_[place];
     if (queue_.is_stopped_ || now >= slot.deadline) {
@@ -62,16 +66,21 @@ void CallQueue::CommandBatch::start(const std::shared_ptr<CommandBatch>& self) {
       continue;
     }
     // Captured by name, `self` would be const, and each move of the completion would copy it.
-    queue_.node_->submit(as_bytes(command(place)), {.context = slot.context, .deadline = slot.deadline},
+    queue_.node_->submit(as_bytes(command(place)),
+                         {.context = slot.context, .expected_term = expected_term_, .deadline = slot.deadline},
                          [batch = self, place](Result<Applied>&& result) {
                            if (!result) return batch->detach(batch, place, &result.error());
-                           batch->queue_.batcher_->answered();
                            batch->answer(place, std::move(result));
                          });
   }
 }
 
 void CallQueue::CommandBatch::answer(std::size_t place, Result<Applied>&& result) {
+  queue_.batcher_->answered();
+  end(place, std::move(result));
+}
+
+void CallQueue::CommandBatch::end(std::size_t place, Result<Applied>&& result) {
   Slot& slot = slots_[place];
   slot.is_pending = false;
   slot.context = nullptr;

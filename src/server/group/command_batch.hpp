@@ -13,7 +13,8 @@
 namespace keel {
 
 // One record for admitted commands that go to the node together: those of a `submit_all`, or consecutive ones of
-// `submit`. It makes only their first attempt. A command that fails leaves it for a CommandCall, which does the rest.
+// `submit`. The commands of a session stay here, and its SessionLine makes their attempts. For others the batch makes
+// only the first attempt: a command that fails leaves it for a CommandCall, which does the rest.
 class CallQueue::CommandBatch {
  public:
   // The bytes of gathered commands are kept until the last is answered, so they must be few, and end at about one time.
@@ -21,8 +22,9 @@ class CallQueue::CommandBatch {
   static constexpr std::size_t most_gathered = 128;
   static constexpr Duration deadline_spread = std::chrono::milliseconds(100);
 
-  // For `submit`, with room for `count` commands of about `size` bytes.
-  CommandBatch(CallQueue& queue, std::size_t count, std::size_t size);
+  // For `submit`, with room for `count` commands of about `size` bytes. Without `session`, they take the queue's.
+  CommandBatch(CallQueue& queue, std::size_t count, std::size_t size, std::optional<Term> expected_term = {},
+               std::shared_ptr<Session> session = {});
   // For `submit_all`. The destructor calls `done`.
   CommandBatch(CallQueue& queue, std::vector<std::string> commands, Instant deadline, std::optional<Term> expected_term,
                Completion<Results> done);
@@ -39,6 +41,14 @@ class CallQueue::CommandBatch {
   // The task that passes the commands to the node.
   [[nodiscard]] static Task starter(std::shared_ptr<CommandBatch> batch);
 
+  // The commands, by their places. Each is valid until it is answered.
+  [[nodiscard]] std::size_t size() const { return slots_.size(); }
+  [[nodiscard]] std::string_view command(std::size_t place) const;
+  [[nodiscard]] Instant deadline(std::size_t place) const { return slots_[place].deadline; }
+  [[nodiscard]] const Context& context(std::size_t place) const { return slots_[place].context; }
+  [[nodiscard]] const std::optional<Term>& expected_term() const { return expected_term_; }
+  void answer(std::size_t place, Result<Applied>&& result);
+
  private:
   struct Slot {
     Instant deadline;
@@ -50,19 +60,18 @@ class CallQueue::CommandBatch {
     bool is_pending = true;  // false once the command is answered, or has left the batch
   };
 
-  [[nodiscard]] std::string_view command(std::size_t place) const;
   void start(const std::shared_ptr<CommandBatch>& self);
-  void answer(std::size_t place, Result<Applied>&& result);
+  void end(std::size_t place, Result<Applied>&& result);
   void detach(const std::shared_ptr<CommandBatch>& self, std::size_t place, Error* failure);
 
   CallQueue& queue_;
   std::vector<Slot> slots_;
   std::string gathered_;
+  std::optional<Term> expected_term_;
+  std::shared_ptr<Session> session_;
 
   // Only for `submit_all`.
   std::vector<std::string> listed_;
-  std::optional<Term> expected_term_;
-  bool makes_first_attempt_ = true;  // false if the commands need a term or a session
   Results results_;
   Completion<Results> all_done_;
 };

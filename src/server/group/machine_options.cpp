@@ -7,19 +7,14 @@
 #include "runtime/machine/stack.hpp"
 
 namespace keel {
-namespace {
-
-constexpr std::size_t most_query_threads = 256;
-
-}  // namespace
 
 Result<MachineLayers::Wanted> layers_for(const ReplicaOptions& options, StateMachine& machine) {
   const auto check = [&](MachineUse use) {
     return check_use(describe_machine(machine, machine.machine_traits()), use);
   };
-  if (options.query_threads > most_query_threads) {
+  if (options.query_threads > MachineLayers::most_query_threads) {
     return fail(ErrorCode::invalid, fmt::format("`ReplicaOptions::query_threads` is {}, and must be at most {}",
-                                                options.query_threads, most_query_threads));
+                                                options.query_threads, MachineLayers::most_query_threads));
   }
   if (options.query_threads > 0) KEEL_TRY(check(MachineUse::query_threads));
   if (options.sessions) KEEL_TRY(check(MachineUse::replica_with_sessions));

@@ -40,9 +40,8 @@ class CallQueue::Call : public Retry {
   [[nodiscard]] bool may_read_again(ErrorCode code) const {
     return is_retryable(code) || has_expired(code) || code == ErrorCode::leadership_lost;
   }
-  void refused(std::unique_ptr<Retry> self, Error why) { refused(std::move(self), std::move(why), queue_.retries_); }
   // A state machine that has failed does not recover, so the caller need not wait for its timeout.
-  void refused(std::unique_ptr<Retry> self, Error why, Retries& waiting) {
+  void refused(std::unique_ptr<Retry> self, Error why) {
     is_hopeless_ = !refusal_ && why.code != ErrorCode::overloaded && node().status().failure;
     // Enough groups without a leader would fill their host, however small the share of each.
     if (why.code == ErrorCode::no_leader && queue_.admission_.is_whole_crowded()) {
@@ -51,14 +50,11 @@ class CallQueue::Call : public Retry {
     }
     refusal_ = std::move(why);
     if (is_hopeless_) return give_up(std::move(self));
-    waiting.add(std::move(self), refusal_->code == ErrorCode::overloaded);
+    queue_.retries_.add(std::move(self), refusal_->code == ErrorCode::overloaded);
   }
   [[nodiscard]] Error last_refusal() {
-    return last_refusal({ErrorCode::overloaded, "this replica was too busy to start the call"});
-  }
-  [[nodiscard]] Error last_refusal(Error if_none) {
     if (queue_.closed_) return {ErrorCode::stopping, "this replica is closing"};
-    Error why = refusal_.value_or(std::move(if_none));
+    Error why = refusal_.value_or(Error{ErrorCode::overloaded, "this replica was too busy to start the call"});
     if (!is_hopeless_) why.message = "timed out; last error: " + why.message;
     return why;
   }

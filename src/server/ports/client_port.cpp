@@ -15,11 +15,13 @@
 #include "client/groups/span_protocol.hpp"
 #include "client/known_history.hpp"
 #include "core/base/text.hpp"
+#include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/identity/history_rank.hpp"
 #include "server/access/list_confirmer.hpp"
 #include "server/ports/port_access.hpp"
+#include "server/ports/reply_window.hpp"
 
 namespace keel {
 namespace {
@@ -31,6 +33,11 @@ constexpr std::size_t max_client_handshakes = 256;
 
 // The client tries again, perhaps with renewed credentials, and then learns the reason.
 constexpr const char* rights_changed = "this client's rights have changed while its request waited; try again";
+
+// All connections together may have this many bytes of replies to send. Beyond that, a connection keeps only what fits
+// into its ReplyWindow. Only replies that are far larger than expected get there, if their client stops reading.
+constexpr std::size_t max_unsent_reply_bytes = 256u << 20;
+constexpr Duration widening_interval = std::chrono::milliseconds(100);
 
 constexpr Duration sweep_interval = std::chrono::seconds(5);
 constexpr int sweeps_to_greet = 2;
@@ -65,12 +72,14 @@ class ClientPort::Connection final : public client::FrameConnection {
   // disconnected.
   void recheck();
 
+  using FrameConnection::unsent_bytes;
   [[nodiscard]] bool is_known() const { return is_known_; }
   [[nodiscard]] bool has_calls() const { return pending_ > pending_of_consumers_; }
   // Call once per sweep. Returns whether the client has been silent for too many sweeps.
   [[nodiscard]] bool is_silent() {
     ++quiet_sweeps_;
-    return is_known_ ? pending_ == 0 && quiet_sweeps_ > sweeps_of_silence : quiet_sweeps_ > sweeps_to_greet;
+    return is_known_ ? pending_ == window_.held() && quiet_sweeps_ > sweeps_of_silence
+                     : quiet_sweeps_ > sweeps_to_greet;
   }
 
  private:
@@ -80,6 +89,7 @@ class ClientPort::Connection final : public client::FrameConnection {
     bool is_query;
     UserRole role = UserRole::none;  // the caller's role when the request was authorized
     bool closes_session = false;
+    bool is_in_window = false;  // a command or a query
   };
 
   void on_frame(ByteView frame) override {
@@ -93,6 +103,7 @@ class ClientPort::Connection final : public client::FrameConnection {
   }
   void on_sent() override {
     on_received();
+    release_held();
     leave_if_expelled();
   }
   // A client that does not read its replies cannot send more.
@@ -108,6 +119,12 @@ class ClientPort::Connection final : public client::FrameConnection {
   void leave_if_expelled();
   [[nodiscard]] Result<void> authorize(const client::Request& request);
   void handle(client::Request request);
+  void hold(client::Request request, Pending pending);
+  void widen_later();
+  void release_held() {
+    if (!is_closed()) window_.release();
+  }
+  void begin(client::Request request, Pending pending);
   [[nodiscard]] std::optional<ReadOptions> confirmation_for(const client::Request& request) const;
   void confirm_list(ReadOptions how, Pending pending, std::uint64_t id, Task then);
   void serve(client::Request request, Pending pending);
@@ -139,6 +156,7 @@ class ClientPort::Connection final : public client::FrameConnection {
   std::size_t pending_ = 0;
   std::size_t pending_bytes_ = 0;
   std::size_t pending_of_consumers_ = 0;
+  ReplyWindow window_{[this] { return unsent_bytes(); }};
 };
 
 // A client that is refused closes the connection itself, so that it surely sees the reason.
@@ -259,13 +277,39 @@ void ClientPort::Connection::handle(client::Request request) {
     wanted_history_ = *wanted;
     return announce_history();
   }
-  const Pending pending{.bytes = request.body.size(),
-                        .is_of_consumer = client::is_of_consumer(request.kind),
-                        .is_query = request.kind == client::RequestKind::read,
-                        .closes_session = request.kind == client::RequestKind::session && request.session != 0};
+  const Pending pending{
+      .bytes = request.body.size(),
+      .is_of_consumer = client::is_of_consumer(request.kind),
+      .is_query = request.kind == client::RequestKind::read,
+      .closes_session = request.kind == client::RequestKind::session && request.session != 0,
+      .is_in_window = request.kind == client::RequestKind::command || request.kind == client::RequestKind::read};
   ++pending_;
   pending_bytes_ += pending.bytes;
   pending_of_consumers_ += pending.is_of_consumer ? 1 : 0;
+  !pending.is_in_window || window_.try_begin() ? begin(std::move(request), pending) : hold(std::move(request), pending);
+}
+
+// The connection goes on reading, because its client needs answers to its pings.
+void ClientPort::Connection::hold(client::Request request, Pending pending) {
+  if (window_.held() == 0) widen_later();
+  window_.hold([this, pending, since = executor().now(), request = std::move(request)]() mutable {
+    if (is_closed()) return;
+    request.timeout = bounded_timeout(request.timeout) - (executor().now() - since);
+    if (request.timeout > Duration()) return begin(std::move(request), pending);
+    refuse(pending, request.id, ErrorCode::overloaded, "timed out while earlier replies were being sent");
+  });
+}
+
+void ClientPort::Connection::widen_later() {
+  after(widening_interval, [this] {
+    const auto self = shared_from_this();
+    window_.widen_if_still();
+    if (window_.held() > 0) widen_later();
+    release_held();
+  });
+}
+
+void ClientPort::Connection::begin(client::Request request, Pending pending) {
   const auto how = confirmation_for(request);
   if (!how) return serve(std::move(request), pending);
   const std::uint64_t id = request.id;
@@ -352,6 +396,7 @@ void ClientPort::Connection::answer(Pending request, client::Answer answer) {
     answer = {.id = answer.id, .leader = answer.leader, .error = code, .body = std::move(why)};
   };
   const std::size_t size = answer.body.size();
+  if (request.is_in_window) window_.answered(size);
   if (request.is_of_consumer && is_expelled_) {  // a consumer must not get commands from after its revocation
     replace(ErrorCode::denied, std::string(client::expelled_text));
   } else if ((request.is_query || request.is_of_consumer) && (is_expelled_ || caller_.role < request.role)) {
@@ -359,11 +404,13 @@ void ClientPort::Connection::answer(Pending request, client::Answer answer) {
   } else if (size > client::max_body_bytes + (request.is_of_consumer ? client::max_batch_overhead : 0)) {
     replace(ErrorCode::unsupported,
             fmt::format("the reply has {} bytes, and clients can get at most {}", size, client::max_body_bytes));
-  } else if (unsent_bytes() > 0 && unsent_bytes() + size > client::max_body_bytes) {
+  } else if (unsent_bytes() > 0 && unsent_bytes() + size > ReplyWindow::max_bytes &&
+             port_.unsent_bytes() + size > max_unsent_reply_bytes) {
     replace(ErrorCode::timed_out, "the client reads its replies too slowly");
   }
   if (announced_ && !is_closed() && *announced_ != port_.parts_.node.history()) announce_history();
   send(answer);
+  release_held();
   receive();
 }
 
@@ -476,6 +523,13 @@ void ClientPort::disconnect(std::size_t count) {
 
 std::size_t ClientPort::clients() const {
   return static_cast<std::size_t>(std::ranges::count_if(connections_, &Connection::is_known));
+}
+
+std::size_t ClientPort::unsent_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto& connection : connections_)
+    bytes += connection->unsent_bytes();
+  return bytes;
 }
 
 void ClientPort::sweep() {

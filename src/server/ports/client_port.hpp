@@ -51,6 +51,7 @@ class ClientPort {
   [[nodiscard]] Result<Caller> identify(const Login& login) const;
   [[nodiscard]] Result<void> admit(const client::Hello& hello);
   void disconnect(std::size_t count);
+  [[nodiscard]] std::size_t unsent_bytes() const;
   void sweep();
 
   const ClientPortOptions options_;

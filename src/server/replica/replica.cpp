@@ -239,13 +239,13 @@ void Replica::begin_backup(Core& core, std::filesystem::path path, BackupOptions
 
 void Replica::begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done,
                            Context context) {
-  session.core->calls().submit(session.client, std::move(command), options.timeout, std::move(done), std::move(context),
+  session.core->calls().submit(session.client, command, options.timeout, std::move(done), std::move(context),
                                options.expected_term);
 }
 
-void Replica::begin_session(Core& core, CallOptions options, Completion<Session> done) {
+void Replica::begin_session(Core& core, CallOptions /*options*/, Completion<Session> done) {
   core.calls().open_session(
-      options.timeout, [&core, done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
+      [&core, done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
         if (!opened) return done(std::unexpected(std::move(opened).error()));
         auto owner = std::static_pointer_cast<Core>(core.shared_from_this());
         done(Session(std::make_shared<OpenSession>(std::move(owner), std::move(*opened))));

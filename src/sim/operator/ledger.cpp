@@ -82,7 +82,7 @@ void Ledger::add(Index index, Line line) {
                      fmt::format("command #{} was refused, but is applied at {}", added.number, index.value()));
   const auto [first, is_first] = effective_.emplace(added.number, index);
   added.is_executed = is_first;
-  if (is_first) return;
+  if (is_first) return check_order(added.number, index);
   journal_.count("sessions: repetitions in the log");
   const Line& earlier = lines_.at(first->second);
   if (added.session != 0 && added.session == earlier.session && added.sequence >> 16 == earlier.sequence >> 16 &&
@@ -90,6 +90,15 @@ void Ledger::add(Index index, Line line) {
     return;
   journal_.violate("exactly once", fmt::format("command #{} is applied at {} and again at {}", added.number,
                                                first->second.value(), index.value()));
+}
+
+void Ledger::check_order(std::uint64_t number, Index index) {
+  const auto turn = turns_.find(number);
+  if (turn == turns_.end()) return;
+  const std::uint64_t before = std::exchange(last_executed_[turn->second.session], number);
+  if (before == 0 || turns_.at(before).place < turn->second.place) return;
+  journal_.violate("order", fmt::format("command #{} is applied at {}, after #{}, which its caller has submitted later",
+                                        number, index.value(), before));
 }
 
 void Ledger::reached(std::string_view who, Index index, StateDigest digest) {

@@ -40,6 +40,8 @@ class Ledger {
   // Call this when a restore is repeated, because the second attempt uses the same terms again.
   void forget_leaders() { leaders_.clear(); }
 
+  // The command is submitted now, in the session whose first command was `first`.
+  void submitted(std::uint64_t number, std::uint64_t first) { turns_[number] = {first, turns_.size() + 1}; }
   // What users are told. `earlier`: `answered()` when the read began.
   void told(std::uint64_t number, const Result<Applied>& result);
   void read(Index index, Index earlier);
@@ -66,6 +68,11 @@ class Ledger {
     bool is_executed = false;
     bool has_reply = true;
   };
+  struct Turn {
+    std::uint64_t session;
+    std::uint64_t place;  // higher for commands that were submitted later
+  };
+  void check_order(std::uint64_t number, Index index);
   void acknowledged(std::uint64_t number, const Applied& applied);
   void add(Index index, Line line);
   [[nodiscard]] Index command_up_to(Index index) const;
@@ -74,6 +81,8 @@ class Ledger {
   std::map<Index, Line> lines_;
   std::map<std::uint64_t, Index> effective_;  // by number: where the command took effect
   std::set<std::uint64_t> refused_;
+  std::map<std::uint64_t, Turn> turns_;                   // by number, for the commands of sessions
+  std::map<std::uint64_t, std::uint64_t> last_executed_;  // the number of each session's latest command
   std::map<Term, std::string> leaders_;
   std::map<Index, SimTime> last_pieces_;
   Index answered_;

@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "keel/sim/register_machine.hpp"
+#include "server/group/session_line.hpp"
 #include "sim/host.hpp"
 #include "sim/operator/sim_server_core.hpp"
 #include "sim/slow_machine.hpp"
@@ -102,6 +104,7 @@ struct Server::Process {
   ReportingMachine reporting;
   SimServerCore host{platform};
   std::shared_ptr<CallQueue::Session> session;
+  std::uint64_t first_in_session = 0;  // the number of that command
   std::optional<Error> failure;
   bool is_closing = false;
   bool is_closed = false;
@@ -302,13 +305,13 @@ void Server::submit(std::string command, bool in_session, Duration timeout, Comp
                             });
   }
   if (!in_session) return calls.submit(command, timeout, std::move(done));
-  if (process.session) return calls.submit(process.session, std::move(command), timeout, std::move(done));
-  calls.open_session(timeout, [&process, &calls, command = std::move(command), timeout,
-                               done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
-    if (!opened) return done(fail(ErrorCode::no_leader, "no session: " + opened.error().message));
-    process.session = *opened;
-    calls.submit(std::move(*opened), std::move(command), timeout, std::move(done));
-  });
+  const std::uint64_t number = mark_of(as_bytes(command));
+  if (process.session == nullptr) {
+    process.session = std::make_shared<CallQueue::Session>(calls);
+    process.first_in_session = number;
+  }
+  ledger().submitted(number, process.first_in_session);
+  calls.submit(process.session, command, timeout, std::move(done));
 }
 
 void Server::read(ReadLevel level, Duration timeout, Completion<Index> done) {

@@ -87,7 +87,9 @@ void Users::act(User& user) {
   } else if (user.connected_to != ledger_ || random_.chance(0.1)) {
     connect(user, has_session);
   }
-  random_.chance(0.3) ? read(user, server) : submit(user, server);
+  if (random_.chance(0.3)) return read(user, server);
+  const std::uint64_t more = user.has_session && random_.chance(0.3) ? random_.between(1, 5) : 0;
+  submit(user, server, more, std::make_shared<std::size_t>(more + 1));
 }
 
 void Users::connect(User& user, bool has_session) {
@@ -96,6 +98,7 @@ void Users::connect(User& user, bool has_session) {
       *user.computer, client::Dispatcher::Options{addresses(), has_session, random_.next()}, cluster_);
   user.connected_to = ledger_;
   user.has_session = has_session;
+  user.first_in_session = 0;
 }
 
 // An append shows in its reply whether it was applied twice.
@@ -118,14 +121,30 @@ Completion<Applied> Users::recorded(Ledger& ledger, bool in_session, Completion<
   };
 }
 
-void Users::submit(User& user, Server& server) {
+// A short timeout leaves a gap in the session. Further commands follow at once, or while a failover is under way.
+void Users::submit(User& user, Server& server, std::uint64_t more, const std::shared_ptr<std::size_t>& unanswered) {
+  const auto end = [this, &user, unanswered](std::size_t count) {
+    if ((*unanswered -= count) == 0) continue_soon(user);
+  };
   std::string command = next_command();
   site_.journal().note_call(user.computer == nullptr ? server.id() : nobody, commands_, "submits",
                             user.has_session ? "in a session" : "");
-  auto done = recorded(*ledger_, user.has_session, [this, &user](const Result<Applied>&) { continue_soon(user); });
-  if (user.computer == nullptr)
-    return server.submit(std::move(command), user.has_session, call_timeout, std::move(done));
-  user.remote->submit(std::move(command), call_timeout, std::move(done));
+  const Duration timeout =
+      more > 0 && random_.chance(0.2) ? random_.between(Duration(1us), Duration(50ms)) : call_timeout;
+  auto done = recorded(*ledger_, user.has_session, [end](const Result<Applied>&) { end(1); });
+  if (user.computer == nullptr) {
+    server.submit(std::move(command), user.has_session, timeout, std::move(done));
+  } else {
+    if (user.first_in_session == 0) user.first_in_session = commands_;
+    if (user.has_session) ledger_->submitted(commands_, user.first_in_session);
+    user.remote->submit(std::move(command), timeout, std::move(done));
+  }
+  if (more == 0) return;
+  const Duration pause = random_.between(Duration(), random_.chance(0.5) ? Duration(1ms) : longest_pause);
+  site_.later(pause, [=, this, &user, &server, ledger = ledger_] {
+    const bool has_server = server.runs() && &server.ledger() == ledger && server.has_sessions();
+    ledger_ == ledger && !is_held_ && has_server ? submit(user, server, more - 1, unanswered) : end(more);
+  });
 }
 
 void Users::read(User& user, Server& server) {

@@ -35,7 +35,8 @@ class RemoteClient {
 };
 
 // The callers that use a cluster while its operator works: remote programs with the code of keel::Client, and the
-// servers' own programs. Each makes one call at a time, and may also reach strays. Every answer goes to the ledger.
+// servers' own programs. Each makes one call at a time, or in a session several, and may also reach strays. Every
+// answer goes to the ledger.
 class Users {
  public:
   Users(Site& site, const RunOptions& options);
@@ -67,12 +68,14 @@ class Users {
     std::unique_ptr<RemoteClient> remote = {};
     Ledger* connected_to = nullptr;
     bool has_session = false;
+    std::uint64_t first_in_session = 0;  // the number of the first command of `remote`
   };
 
   void continue_soon(User& user);
   void act(User& user);
   void connect(User& user, bool has_session);
-  void submit(User& user, Server& server);
+  // The user continues when this command and `more` after it are answered.
+  void submit(User& user, Server& server, std::uint64_t more, const std::shared_ptr<std::size_t>& unanswered);
   void read(User& user, Server& server);
   [[nodiscard]] std::string next_command();
   // Wraps `then` so that the ledger gets the result of the latest command from `next_command`.

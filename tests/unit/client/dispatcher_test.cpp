@@ -1,6 +1,7 @@
 // What a client does with its calls, with servers that this test plays.
 #include "client/dispatcher.hpp"
 
+#include <array>
 #include <deque>
 
 #include <gmock/gmock.h>
@@ -191,7 +192,7 @@ TEST_F(DispatcherTest, ACommandOfASessionKeepsItsNumberInAllAttempts) {
   open_session("7");
   const Sent first = take();
   EXPECT_EQ(first.request.session, 7u);
-  EXPECT_EQ(first.request.sequence, session_sequence(1, 1));
+  EXPECT_EQ(first.request.sequence, session_sequence(first_ordered_number, first_ordered_number));
   answer(first, ErrorCode::leadership_lost);
   const Sent second = take();
   EXPECT_EQ(second.request.sequence, first.request.sequence);
@@ -199,7 +200,7 @@ TEST_F(DispatcherTest, ACommandOfASessionKeepsItsNumberInAllAttempts) {
   answer(take());
   EXPECT_TRUE(result->value());
   submit("y");
-  EXPECT_EQ(take().request.sequence, session_sequence(2, 2));
+  EXPECT_EQ(take().request.sequence, session_sequence(first_ordered_number + 1, first_ordered_number + 1));
 }
 
 TEST_F(DispatcherTest, ReplacesAnExpiredSession) {
@@ -209,15 +210,54 @@ TEST_F(DispatcherTest, ReplacesAnExpiredSession) {
   open_session("7");
   answer(take(), ErrorCode::session_expired);
   answer(take(), ErrorCode::timed_out);
-  const Sent opening = take();
-  const Sent again = take();
-  answer(again, ErrorCode::session_expired);
-  EXPECT_EQ(outcome(*unsure), Outcome::unknown) << "its first attempt may have been applied";
-  answer(opening, "8");
+  open_session("8");
   const Sent renewed = take();
   EXPECT_EQ(renewed.request.session, 8u);
   answer(renewed);
   EXPECT_TRUE(sure->value());
+  EXPECT_EQ(outcome(*unsure), Outcome::unknown) << "its first attempt may have been applied";
+  EXPECT_THAT(sent_, IsEmpty());
+}
+
+TEST_F(DispatcherTest, SendsNoCommandPastOneThatMustBeRepeated) {
+  start(true);
+  for (const char* const command : {"a", "b", "c"})
+    submit(command);
+  open_session("7");
+  const std::array first{take(), take(), take()};
+  answer(first[1], ErrorCode::overloaded);
+  submit("d");
+  answer(first[0]);
+  executor_.advance(100ms);
+  EXPECT_THAT(sent_, IsEmpty()) << "the answer to c is due";
+  answer(first[2], ErrorCode::overloaded);
+  for (const char* const command : {"b", "c", "d"})
+    EXPECT_EQ(take().request.body, command);
+}
+
+TEST_F(DispatcherTest, ACommandThatHasTimedOutRaisesTheFloor) {
+  start(true);
+  submit("a", 50ms);
+  open_session("7");
+  const SessionSequence given_up(take().request.sequence);
+  executor_.advance(60ms);
+  submit("b");
+  EXPECT_GT(SessionSequence(take().request.sequence).floor(), given_up.number());
+}
+
+TEST_F(DispatcherTest, OffersTheCommandsBehindOneThatLacksSpace) {
+  start(true);
+  const auto write = submit("write");
+  open_session("7");
+  for (int attempt = 0; attempt < 3; ++attempt)
+    answer(take(), ErrorCode::overloaded);
+  for (int count = 0; count < 100; ++count)
+    submit("write");
+  const auto deletion = submit("delete");
+  for (Sent sent = take(); !*deletion; sent = take())
+    sent.request.body == "delete" ? answer(sent) : answer(sent, ErrorCode::overloaded);
+  EXPECT_TRUE(deletion->value());
+  EXPECT_FALSE(*write);
 }
 
 TEST_F(DispatcherTest, WithoutSessionsOnTheServersExactlyOnceFails) {

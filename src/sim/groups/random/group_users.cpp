@@ -66,10 +66,22 @@ void GroupUsers::call() {
     call_soon();
   };
   const Duration timeout = random_.pick(std::array{1s, 2s, 2s, 8s});
-  if (!random_.chance(0.3)) return begin_write(host, group->info.id, any_write(*group, key), timeout, again);
+  if (!random_.chance(0.3)) {
+    if (host == through_client && site_.shape().has_sessions && random_.chance(0.3)) write_ahead(*group, key);
+    return begin_write(host, group->info.id, any_write(*group, key), timeout, again);
+  }
   // The parent has given the key away, but its replica may not know that yet.
   const bool asks_parent = group->info.parent != 0 && random_.chance(0.2);
   begin_read(host, asks_parent ? group->info.parent : group->info.id, key, timeout, again);
+}
+
+// Writes that are in flight together with the next one. A short timeout leaves a gap in the session.
+void GroupUsers::write_ahead(const ListedGroup& group, const std::string& key) {
+  for (std::uint64_t left = random_.between(1, 4); left > 0; --left) {
+    ++unanswered_;
+    const Duration timeout = random_.chance(0.2) ? random_.between(Duration(1us), Duration(50ms)) : 2s;
+    begin_write(through_client, group.info.id, {.key = key}, timeout, [this](const Result<Reply>&) { --unanswered_; });
+  }
 }
 
 KeyWrite GroupUsers::any_write(const ListedGroup& group, const std::string& key) {
@@ -83,10 +95,14 @@ KeyWrite GroupUsers::any_write(const ListedGroup& group, const std::string& key)
   return drawn;
 }
 
-void GroupUsers::call_client(client::RequestKind kind, std::uint64_t group, const std::string& key, std::string body,
+void GroupUsers::call_client(std::uint64_t write, std::uint64_t group, const std::string& key, std::string body,
                              Duration timeout, Completion<Reply> done) {
-  GroupClient& caller = clients_.at(random_.below(clients_.size()));
-  if (kind_of_key(key) != GroupKind::range) return caller.call(kind, group, std::move(body), timeout, std::move(done));
+  const auto kind = write == 0 ? client::RequestKind::read : client::RequestKind::command;
+  const std::size_t place = random_.below(clients_.size());
+  GroupClient& caller = clients_.at(place);
+  const bool is_range = kind_of_key(key) == GroupKind::range;
+  if (write != 0 && site_.shape().has_sessions) site_.ledger().expect_order(write, place, is_range ? 0 : group);
+  if (!is_range) return caller.call(kind, group, std::move(body), timeout, std::move(done));
   caller.call_for_key(kind, key, std::move(body), timeout, std::move(done));
 }
 
@@ -121,7 +137,7 @@ void GroupUsers::begin_write(std::uint64_t host, std::uint64_t group, KeyWrite w
     done(std::move(reply));
   };
   if (host == through_client)
-    return call_client(client::RequestKind::command, group, write.key, write.text(), timeout, std::move(answer));
+    return call_client(write.number, group, write.key, write.text(), timeout, std::move(answer));
   const auto calls = calls_of(host, group);
   if (!calls) return answer(std::unexpected(calls.error()));
   auto unwrap = [answer = std::move(answer)](const Result<Applied>& applied) mutable {
@@ -138,8 +154,7 @@ void GroupUsers::begin_read(std::uint64_t host, std::uint64_t group, const std::
     site_.ledger().read(key, seen, reply);
     done(std::move(reply));
   };
-  if (host == through_client)
-    return call_client(client::RequestKind::read, group, key, key, timeout, std::move(answer));
+  if (host == through_client) return call_client(0, group, key, key, timeout, std::move(answer));
   const auto calls = calls_of(host, group);
   if (!calls) return answer(std::unexpected(calls.error()));
   const auto value = std::make_shared<Reply>();

@@ -50,8 +50,10 @@ class GroupUsers {
   void call_soon();
   void call();
   KeyWrite any_write(const ListedGroup& group, const std::string& key);
-  void call_client(client::RequestKind kind, std::uint64_t group, const std::string& key, std::string body,
-                   Duration timeout, Completion<Reply> done);
+  void write_ahead(const ListedGroup& group, const std::string& key);
+  // `write` is the number of the write, or 0 for a read.
+  void call_client(std::uint64_t write, std::uint64_t group, const std::string& key, std::string body, Duration timeout,
+                   Completion<Reply> done);
   Result<CallQueue*> calls_of(std::uint64_t host, std::uint64_t group);
   void begin_read(std::uint64_t host, std::uint64_t group, const std::string& key, Duration timeout,
                   Completion<Reply> done);

@@ -87,8 +87,9 @@ void restart_after_sessions(HostsScene& scene, const ListedGroup& group) {
   const std::uint64_t id = scene.random.pick(group.voters);
   for (int count = 0; count < 2; ++count) {
     const auto replica = site.replica(id, group.info.id);
-    (void)site.wait<std::shared_ptr<CallQueue::Session>>(
-        [&](auto done) { replica->calls().value()->open_session(5s, std::move(done)); });
+    (void)site.wait<Applied>([&](Completion<Applied> done) {
+      replica->node()->submit({}, {.kind = EntryKind::session, .timeout = 5s}, std::move(done));
+    });
     (void)site.wait<Index>([&](Completion<Index> done) { replica->node()->take_snapshot(std::move(done)); });
   }
   site.crash(id);

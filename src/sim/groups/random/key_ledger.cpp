@@ -35,6 +35,7 @@ void KeyLedger::executed_first(Index index, const KeyWrite& write, const Reply& 
     journal_.violate("outcomes", fmt::format("write {} to {} was refused, and then executed", write.number, write.key));
   known = {write, index, reply};
   if (reply == CounterMachine::elsewhere) return;
+  check_order(write);
   Key& key = keys_[write.key];
   if (write.kind == KeyWrite::Kind::store) key.most_stored = std::max<std::uint64_t>(key.most_stored, write.padding);
   const std::uint64_t expected = ++key.executed;
@@ -42,6 +43,16 @@ void KeyLedger::executed_first(Index index, const KeyWrite& write, const Reply& 
     journal_.violate("durability", fmt::format("write {} gives {} the count {}, but that key has had {} writes",
                                                write.number, write.key, reply, expected));
   }
+}
+
+void KeyLedger::check_order(const KeyWrite& write) {
+  const auto sender = senders_.find(write.number);
+  if (sender == senders_.end()) return;
+  const std::uint64_t before = std::exchange(last_writes_[{sender->second, write.key}], write.number);
+  if (before <= write.number) return;
+  journal_.violate("order",
+                   fmt::format("write {} to {} is executed after write {}, which its client has submitted later",
+                               write.number, write.key, before));
 }
 
 void KeyLedger::answered(const KeyWrite& write, const Result<Reply>& reply) {

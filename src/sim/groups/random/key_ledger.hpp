@@ -28,6 +28,9 @@ class KeyLedger {
 
   // Returns the number of the new write.
   std::uint64_t begin_write(const KeyWrite& write);
+  // The write must not be executed after a later one that this client has sent to the same key and group. Group 0: to
+  // whichever range has the key.
+  void expect_order(std::uint64_t write, std::size_t client, std::uint64_t group) { senders_[write] = {client, group}; }
   // An empty reply means that a range has refused the key. Another may then execute the write.
   void executed(std::uint64_t group, Index index, const KeyWrite& write, const Reply& reply);
   // A range with these keys has executed the write.
@@ -62,12 +65,17 @@ class KeyLedger {
     }
   };
 
+  using Sender = std::pair<std::size_t, std::uint64_t>;  // client and group
+
+  void check_order(const KeyWrite& write);
   void executed_first(Index index, const KeyWrite& write, const Reply& reply);
 
   Journal& journal_;
   std::vector<Write> writes_{1};  // by number, which begins at 1
   std::map<std::string, Key> keys_;
-  std::map<std::uint64_t, KeyRange> ranges_;  // by write
+  std::map<std::uint64_t, KeyRange> ranges_;                             // by write
+  std::map<std::uint64_t, Sender> senders_;                              // by write
+  std::map<std::pair<Sender, std::string>, std::uint64_t> last_writes_;  // by sender and key
   // The number and the reply of each group's writes.
   std::map<std::uint64_t, std::map<Index, std::pair<std::uint64_t, Reply>>> logs_;
 };

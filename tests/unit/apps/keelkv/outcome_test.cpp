@@ -14,7 +14,7 @@ using testing::Not;
 // All codes, up to the last one that to_string knows.
 std::vector<ErrorCode> every_code() {
   std::vector<ErrorCode> codes;
-  for (int number = 0; number <= static_cast<int>(ErrorCode::rejected); ++number)
+  for (int number = 0; number <= static_cast<int>(ErrorCode::reply_lost); ++number)
     codes.push_back(static_cast<ErrorCode>(number));
   return codes;
 }
@@ -31,8 +31,8 @@ std::string row_of(const std::string& word) {
 }
 
 TEST(Outcome, ErrorCodesEndWhereTheTestsThinkTheyDo) {
-  EXPECT_NE(to_string(ErrorCode::rejected), "unknown");
-  EXPECT_EQ(to_string(static_cast<ErrorCode>(static_cast<int>(ErrorCode::rejected) + 1)), "unknown");
+  EXPECT_NE(to_string(ErrorCode::reply_lost), "unknown");
+  EXPECT_EQ(to_string(static_cast<ErrorCode>(static_cast<int>(ErrorCode::reply_lost) + 1)), "unknown");
 }
 
 // If the outcome is unknown, the client must be told so. If a write did not take effect, it must learn that it can

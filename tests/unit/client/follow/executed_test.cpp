@@ -49,6 +49,13 @@ TEST(ExecutedEntries, AreNotKnownBeforeAFullListOfSkippedOnes) {
   EXPECT_EQ(executed.first_certain(), Index(100));
 }
 
+std::vector<std::byte> saved(const SessionTable& table) {
+  std::vector<std::byte> bytes;
+  ByteWriter out(bytes);
+  table.save(out);
+  return bytes;
+}
+
 // There is no such session.
 void pass_over(SessionTable& table, std::uint64_t index, std::uint32_t level) {
   Command command{Index(index), Term(2), EntryKind::command, {}, {.session = 7}, nullptr};
@@ -58,11 +65,11 @@ void pass_over(SessionTable& table, std::uint64_t index, std::uint32_t level) {
 
 TEST(PassedOverCommands, LeaveTheBytesOfLevelOneAsTheyAre) {
   SessionTable table({}, true);
-  const auto bytes = table.save();
-  const auto values = table.values();
+  const auto bytes = saved(table);
+  const auto values = SessionTable({}, true).all_values();
   pass_over(table, 5, 1);
   EXPECT_TRUE(table.passed_over().contains(Index(5)));
-  EXPECT_EQ(table.save(), bytes);
+  EXPECT_EQ(saved(table), bytes);
   EXPECT_EQ(table.take_changes(), values);
 }
 
@@ -82,7 +89,7 @@ TEST(PassedOverCommands, AreStoredWithADurableStateUpToTheirCapacity) {
   restarted.loaded_at(Index(last));
   EXPECT_EQ(restarted.passed_over().forgotten(), Index(11));
   EXPECT_TRUE(restarted.passed_over().contains(Index(12)));
-  EXPECT_EQ(restarted.save(), table.save());
+  EXPECT_EQ(saved(restarted), saved(table));
 }
 
 }  // namespace

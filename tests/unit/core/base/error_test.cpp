@@ -11,7 +11,7 @@
 namespace keel::test {
 namespace {
 
-constexpr int codes = static_cast<int>(ErrorCode::rejected) + 1;
+constexpr int codes = static_cast<int>(ErrorCode::reply_lost) + 1;
 
 TEST(ErrorCodes, EachHasItsOwnName) {
   std::vector<std::string_view> names;

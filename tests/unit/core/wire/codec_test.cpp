@@ -211,7 +211,7 @@ TEST(CodecFields, ForwardReply) {
                                 {"position.term", [](auto& body) { body.position.term = Term(1ull << 62); }},
                                 {"position.index", [](auto& body) { body.position.index = Index(1ull << 61); }},
                                 {"leader", [](auto& body) { body.leader = NodeId(1ull << 60); }}};
-  for (unsigned code = 0; code <= static_cast<unsigned>(ErrorCode::rejected); ++code) {
+  for (unsigned code = 0; code <= static_cast<unsigned>(ErrorCode::reply_lost); ++code) {
     if (static_cast<ErrorCode>(code) == ForwardReply{}.refusal) continue;
     changes.push_back({"refusal", [code](auto& body) { body.refusal = static_cast<ErrorCode>(code); }});
   }

@@ -65,11 +65,11 @@ TEST(Handshake, EachFieldTravels) {
 }
 
 TEST(Handshake, EveryErrorCodeTravels) {
-  for (unsigned code = 0; code <= static_cast<unsigned>(ErrorCode::rejected); ++code) {
+  for (unsigned code = 0; code <= static_cast<unsigned>(ErrorCode::reply_lost); ++code) {
     const Welcome welcome{static_cast<ErrorCode>(code), "why"};
     EXPECT_EQ(decode_welcome(encode(welcome)).value_or(Welcome{}), welcome) << code;
   }
-  EXPECT_EQ(error_codes.size(), static_cast<std::size_t>(ErrorCode::rejected) + 1)
+  EXPECT_EQ(error_codes.size(), static_cast<std::size_t>(ErrorCode::reply_lost) + 1)
       << "the list here ends with the last";
 }
 

@@ -169,7 +169,7 @@ TEST_P(ThreadedSplit, LeavesNoOutdatedDigestForTheNextSnapshot) {
   for (int count = 0; count < 2; ++count) {
     ASSERT_EQ(add(1, 1, "!"), "malformed");
     ASSERT_TRUE(wait<std::shared_ptr<CallQueue::Session>>(
-        [&](auto done) { replica(1, 1)->calls().value()->open_session(10s, std::move(done)); }));
+        [&](auto done) { replica(1, 1)->calls().value()->open_session(std::move(done)); }));
     ASSERT_TRUE(wait<Index>([&](auto done) { replica(1, 1)->node()->take_snapshot(std::move(done)); }));
   }
   start(1);

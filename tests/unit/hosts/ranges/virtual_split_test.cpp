@@ -279,7 +279,10 @@ TEST_P(RangeSplits, ClientAppliesEachCommandOnceWhileRangesSplitAndHostsCrash) {
                [](const Result<void>&) {});
     for (std::uint64_t count = 0; count < 20; ++count, ++sent) {
       client.call_for_key(client::RequestKind::command, "x", "add x", 1min,
-                          [&](const Result<std::string>& reply) { acknowledged += reply ? 1 : 0; });
+                          [&, place = sent + 1](const Result<std::string>& reply) {
+                            acknowledged += reply ? 1 : 0;
+                            EXPECT_EQ(word_of(reply), std::to_string(place)) << "the commands keep their order";
+                          });
       if (count == round) cut_power(victim);
       run_for(1ms);
     }
@@ -288,6 +291,29 @@ TEST_P(RangeSplits, ClientAppliesEachCommandOnceWhileRangesSplitAndHostsCrash) {
     run_for(5s);
   }
   EXPECT_EQ(read(client, "x"), std::to_string(sent));
+}
+
+// The client learns of the child while later commands are still on their way to the parent.
+TEST_P(RangeSplits, ClientKeepsItsOrderAcrossSplits) {
+  found_range();
+  Remote& client = add_client(true);
+  ASSERT_EQ(run(client, "x", "add x"), "1");
+  std::vector<std::string> replies;
+  std::vector<std::string> expected;
+  for (std::uint64_t round = 0; round < 4; ++round) {
+    on(1).split(GroupId(round + 1), {.child = round + 2, .key = {static_cast<char>('b' + round)}}, 1min,
+                [](const Result<void>&) {});
+    for (int count = 0; count < 300; ++count) {
+      expected.push_back(std::to_string(expected.size() + 2));
+      replies.emplace_back();
+      client.call_for_key(
+          client::RequestKind::command, "x", "add x", 1min,
+          [&, place = replies.size() - 1](const Result<std::string>& got) { replies[place] = word_of(got); });
+      run_for(100us);
+    }
+    ASSERT_TRUE(poll_until([&] { return std::ranges::count(replies, "") == 0 && leader_of(round + 2) != 0; }));
+  }
+  EXPECT_EQ(replies, expected);
 }
 
 // The leader has asked for the split before the pause, but is cut off until afterwards.

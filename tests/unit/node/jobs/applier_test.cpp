@@ -322,6 +322,26 @@ TEST_F(ApplierTest, ATurnEndsWhenItsBytesAreUsedUp) {
   EXPECT_EQ(machine.seen, Numbers{2});
 }
 
+TEST_F(ApplierTest, BatchesShrinkWhileTheirRepliesAreLarge) {
+  struct Talkative final : StateMachine {
+    Index applied() override { return Index(1); }
+    void apply(std::span<Command> commands, Index /*up_to*/, Completion<Replies> done) override {
+      batches.push_back(commands.size());
+      done(Replies(commands.size(), Reply(commands.front().index < Index(100) ? 1000 : 1, 'r')));
+    }
+    Numbers batches;
+  } talkative;
+  begin(1, {.last = 301, .applied = 1});
+  Applier own(log, talkative, {.bytes = 20'000, .entries = 4096}, {Index(1), Index(1), Index(1)});
+  own.connect(sink);
+  own.extend({Index(2), Index(301)});
+  own.run(raft(), owner);
+  log.answer(log.reads.back());
+  own.run(raft(), owner);
+  EXPECT_EQ(talkative.batches, (Numbers{64, 20, 20, 20, 40, 80, 56}));
+  EXPECT_EQ(log.reads.size(), 1u) << "one read fills several batches";
+}
+
 TEST_F(ApplierTest, TheLimitsCountForAllBatchesOfATurn) {
   options.max_apply_entries = 3;
   begin(1, {.last = 1, .applied = 1});

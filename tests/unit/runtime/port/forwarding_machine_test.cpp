@@ -72,7 +72,7 @@ TEST(Wrappers, SessionsKeepTheirTermsAndCommandsThatAreNotCommitted) {
   } probe;
   SessionMachine wrapper(probe);
   EXPECT_EQ(hooks_not_forwarded(wrapper, probe),
-            (HookNames{"appended", "commands_passed_over", "session_terms", "wants_appended"}));
+            (HookNames{"appended", "commands_passed_over", "omit_kept_replies", "session_terms", "wants_appended"}));
 }
 
 // It turns these into `execute`, `undo` and `confirm`.

@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "keel/port/simple_machine.hpp"
+#include "runtime/machine/session_numbers.hpp"
 #include "snapshot_bytes.hpp"
 
 namespace keel::test {
@@ -22,14 +23,16 @@ class Text final : public SimpleMachine {
  public:
   Reply execute(const Command& command) override {
     if (command.text() == "throw") throw std::runtime_error("no luck");
-    return text += command.text();
+    return (text += command.text()) + signature;
   }
   std::optional<std::string> save() const override { return text; }
   bool load(std::string_view state) override {
     text = state;
     return true;
   }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = text.size()}; }
   std::string text;
+  std::string signature;  // ends each reply
 };
 
 // One entry of a log.
@@ -37,6 +40,7 @@ struct Written {
   std::string text;
   Envelope envelope;
   EntryKind kind = EntryKind::command;
+  std::uint32_t format_level = newest_format;
 };
 
 // A replica's state machine. Several that get the same log in different batches must stay alike.
@@ -53,7 +57,8 @@ class Member {
                           .kind = entry.kind,
                           .bytes = std::as_bytes(std::span(entry.text)),
                           .envelope = entry.envelope,
-                          .context = nullptr});
+                          .context = nullptr,
+                          .format_level = entry.format_level});
     }
     Result<Replies> replies = fail(ErrorCode::failed, "apply did not answer");
     machine.apply(commands, Index(from + count), [&](Result<Replies> result) { replies = std::move(result); });
@@ -68,6 +73,7 @@ class SessionMachineTest : public testing::Test {
  protected:
   Result<Reply> add(Written entry) {
     entry.envelope.wall_time = now_;
+    entry.format_level = level_;
     log_.push_back(std::move(entry));
     auto replies = member_->apply(log_, log_.size() - 1, 1);
     if (!replies) return std::unexpected(replies.error());
@@ -91,6 +97,7 @@ class SessionMachineTest : public testing::Test {
   }
 
   WallTime now_{1'000'000s};
+  std::uint32_t level_ = newest_format;
   std::vector<Written> log_;
   std::optional<Member> member_{std::in_place};
 };
@@ -186,6 +193,59 @@ TEST_F(SessionMachineTest, ANewSessionReplacesTheOneThatWasNotUsedForTheLongestT
   const Replies replies = small.apply(log_, 2, 4).value();
   EXPECT_EQ(session_reply(replies[2]), "a");
   EXPECT_EQ(code(session_reply(replies[3])), ErrorCode::session_expired);
+}
+
+TEST_F(SessionMachineTest, RepliesThatDifferChangeNeitherTheStateNorItsDigest) {
+  const SessionLimits limits{.reply_bytes = 50'000};
+  member_.emplace(limits);
+  const std::uint64_t session = open();
+  for (std::uint64_t number = 1; number <= 600; ++number)
+    ASSERT_TRUE(submit(session, number, 1, "x"));
+  for (std::uint64_t number = 1; number <= 600; number += 7)
+    (void)submit(session, number, 1, "x");
+  Member other(limits);
+  other.inner.signature = std::string(1000, 's');
+  ASSERT_TRUE(other.apply(log_, 0, log_.size()));
+  EXPECT_EQ(other.inner.text, std::string(600, 'x'));
+  EXPECT_EQ(other.machine.quick_digest(), member_->machine.quick_digest());
+  other.machine.omit_kept_replies();
+  member_->machine.omit_kept_replies();
+  EXPECT_EQ(snapshot_of(other.machine), snapshot_of(member_->machine));
+  EXPECT_NE(snapshot_of(other.machine), snapshot_of(member_->machine)) << "the next snapshots have their replies";
+}
+
+TEST_F(SessionMachineTest, LargeRepliesAreForgottenAndCostOtherSessionsNothing) {
+  constexpr std::uint64_t first = first_ordered_number;
+  member_.emplace(SessionLimits{.reply_bytes = 100'000});
+  const std::uint64_t quiet = open();
+  const std::uint64_t busy = open();
+  EXPECT_EQ(submit(quiet, first, first, "a"), "a");
+  member_->inner.signature = std::string(30'000, 's');
+  for (std::uint64_t number = first; number < first + 20; ++number)
+    EXPECT_GT(submit(busy, number, first, "b").value().size(), 30'000u);
+  EXPECT_LT(snapshot_of(member_->machine).size(), 100'000u);
+  restart_from_snapshot();
+  EXPECT_EQ(submit(quiet, first, first, "a"), "a");
+  EXPECT_EQ(code(submit(busy, first, first, "b")), ErrorCode::reply_lost);
+  EXPECT_EQ(outcome_of(ErrorCode::reply_lost), Outcome::unknown);
+  EXPECT_TRUE(submit(busy, first + 19, first, "b"));
+  EXPECT_EQ(member_->inner.text, "a" + std::string(20, 'b'));
+}
+
+TEST_F(SessionMachineTest, GapsOfRelease06OutliveTheRaisedLevelAndTheirReplies) {
+  member_.emplace(SessionLimits{.reply_bytes = 10});
+  level_ = 4;
+  const std::uint64_t session = open();
+  EXPECT_EQ(submit(session, 2, 1, "b"), "b");
+  EXPECT_EQ(submit(session, 60'000, 1, "z"), "bz");
+  restart_from_snapshot();
+  level_ = 5;
+  EXPECT_EQ(submit(session, 4, 1, "d"), "bzd");
+  restart_from_snapshot();
+  for (const std::uint64_t number : {2u, 4u, 60'000u})
+    EXPECT_EQ(code(submit(session, number, 1, "?")), ErrorCode::exists) << "a code that its client knows";
+  EXPECT_EQ(submit(session, 3, 1, "c"), "bzdc");
+  EXPECT_EQ(submit(session, 1, 1, "a"), "bzdca");
 }
 
 TEST_F(SessionMachineTest, SnapshotsContainTheTable) {
@@ -308,7 +368,7 @@ TEST_F(SessionMachineTest, TheInnerMachineMayAnswerLater) {
 }
 
 // A random log with repetitions, new and closed sessions, and replies beyond the limit: every division into batches gives
-// the same replies and the same snapshot.
+// the same replies and the same snapshot. Release 0.6 needs that at format level 4.
 TEST(SessionMachineLog, BatchesMakeNoDifference) {
   const SessionLimits limits{.sessions = 6, .reply_bytes = 40'000, .idle = 500ms};
   std::mt19937_64 random(7);
@@ -321,7 +381,7 @@ TEST(SessionMachineLog, BatchesMakeNoDifference) {
   std::size_t expired = 0;
   for (int i = 0; i < 3000; ++i) {
     now += std::chrono::milliseconds(below(10));
-    Written entry{std::string(1 + below(2), 'x'), {.wall_time = now}};
+    Written entry{std::string(1 + below(2), 'x'), {.wall_time = now}, EntryKind::command, 4};
     const std::uint64_t what = below(100);
     if (what < 3) entry.kind = EntryKind::session;
     if (what == 3) entry.kind = EntryKind::session;

@@ -93,7 +93,7 @@ TEST_F(MachineOptions, TwoSessionMachinesStartButOpenNoSession) {
   SessionMachine outer(between);
   Replica replica = open(outer);
   EXPECT_TRUE(replica.submit("a", patient).get());
-  const auto opened = replica.open_session(patient).get();
+  const auto opened = replica.open_session(patient).get().value().submit("b", patient).get();
   ASSERT_FALSE(opened);
   EXPECT_EQ(opened.error().code, ErrorCode::unsupported);
 }

@@ -192,11 +192,13 @@ TEST_F(ExactlyOnce, OverloadAndPartitionsRepeatAndLoseNothing) {
     options.exactly_once = true;
     add_tuning(options, [](ReplicaSettings& settings) { settings.node.max_waiting_commands = 3; });
   });
+  ASSERT_EQ(submit(leader(), ""), "");
+  run_for(1s);
   using Session = std::shared_ptr<CallQueue::Session>;
   std::vector<Session> sessions;
   for (const Server& server : servers_) {
     sessions.push_back(
-        must(await<Session>([&](Completion<Session> done) { server.calls().open_session(30s, std::move(done)); })));
+        must(await<Session>([&](Completion<Session> done) { server.calls().open_session(std::move(done)); })));
   }
   sim::Random random(1);
   std::map<std::string, Outcome> outcomes;
@@ -246,8 +248,6 @@ class ExactlyOnceOnFullDisks : public ExactlyOnce {
                 testing::AllOf(testing::Gt(6 * eighth), testing::Lt(7 * eighth)));
   }
   void enlarge_disks() { leave_free(1U << 30); }
-
- private:
   void leave_free(std::uint64_t bytes) {
     for (Server& server : servers_)
       server.computer.media.set_capacity(server.computer.media.used_bytes() + bytes);
@@ -282,17 +282,44 @@ TEST_F(ExactlyOnceOnFullDisks, ACommandWithoutASessionIsNotRepeated) {
   EXPECT_EQ(submit(server, "f"), "-cdef");
 }
 
-TEST_F(ExactlyOnceOnFullDisks, ACommandThatWaitsForRoomDoesNotHoldBackTheSession) {
+TEST_F(ExactlyOnceOnFullDisks, ACommandThatFreesSpacePassesThoseThatWaitForSpace) {
+  found_on_small_disks(3);
+  std::string expected;
+  for (const Server* const server : {&leader(), &follower()}) {
+    ASSERT_EQ(submit(*server, "a"), expected += "a");
+    fill_disks();
+    std::vector<Outcome> waiting(100);
+    std::ranges::generate(waiting, [&] { return begin(*server, "b", {.timeout = 50s}); });
+    run_for(3s);
+    EXPECT_EQ(submit(*server, "-", {.timeout = 100ms}), expected += "-");
+    enlarge_disks();
+    for (const Outcome& each : waiting)
+      EXPECT_EQ(end(each), "overloaded");
+    EXPECT_EQ(submit(*server, "c"), expected += "c") << "none of them is applied after it";
+  }
+}
+
+TEST_F(ExactlyOnceOnFullDisks, OnlyACommandThatFreesSpacePassesALargeOne) {
   found_on_small_disks(1);
-  const Server& server = leader();
-  ASSERT_EQ(submit(server, "a"), "a");
-  fill_disks();
-  const Outcome waiting = begin(server, "b", {.timeout = 50s});
-  run_for(105ms);
-  EXPECT_EQ(submit(server, "-"), "a-");
-  EXPECT_EQ(server.process->machine.last_sequence() & max_session_window, 0U) << "no earlier reply is kept";
+  ASSERT_EQ(submit(leader(), "a"), "a");
+  leave_free(11U << 20);
+  const Outcome large = begin(leader(), std::string(4U << 20, 'x'), {.timeout = 50s});
+  EXPECT_EQ(submit(leader(), "b", {.timeout = 1s}), "overloaded");
+  EXPECT_EQ(submit(leader(), "-", {.timeout = 100ms}), "a-");
   enlarge_disks();
-  EXPECT_EQ(end(waiting), "a-b");
+  EXPECT_EQ(end(large), "overloaded");
+}
+
+TEST_F(ExactlyOnceOnFullDisks, ACommandWithoutASessionEndsThoseThatItPasses) {
+  found_on_small_disks(1);
+  fill_disks();
+  const Outcome before = begin(leader(), "a", {.timeout = 50s});
+  const Outcome deletion = begin(leader(), "-");
+  const Outcome after = begin(leader(), "b", {.timeout = 50s});
+  EXPECT_EQ(end(deletion), "-");
+  enlarge_disks();
+  EXPECT_EQ(end(before), "overloaded");
+  EXPECT_EQ(end(after), "-b");
 }
 
 class ExpectedTerm : public ExactlyOnce, public testing::WithParamInterface<bool> {};

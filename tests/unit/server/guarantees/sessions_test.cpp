@@ -26,8 +26,8 @@ TEST_P(Guarantees, AMembersSessionOutlivesALeaderWhoseAnswerIsLost) {
   const std::uint64_t old = leader();
   const std::uint64_t id = old % 3 + 1;
   CallQueue& calls = must(cluster().member(id)).calls;
-  const auto session = must(
-      farm().wait<std::shared_ptr<CallQueue::Session>>([&](auto done) { calls.open_session(10s, std::move(done)); }));
+  const auto session =
+      must(farm().wait<std::shared_ptr<CallQueue::Session>>([&](auto done) { calls.open_session(std::move(done)); }));
   farm().set_cut(old, id, true);
   const auto applied = farm().wait<Applied>([&](auto done) {
     calls.submit(session, sim::KeyWrite{.key = "b"}.text(), 20s, std::move(done));

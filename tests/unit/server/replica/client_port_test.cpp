@@ -300,6 +300,21 @@ TEST_F(ClientPortTest, AClientThatDoesNotReadHarmsOnlyItself) {
   EXPECT_EQ(full, boost::asio::error::would_block);
 }
 
+TEST_F(ClientPortTest, ABurstOfLargeRepliesIsHeldBackAndNotDiscarded) {
+  std::atomic<int> queries = 0;
+  start(0, [&](ReplicaOptions& changed) {
+    changed.clients.answer = [&](std::string_view) { return ++queries, std::string(500'000, 'x'); };
+  });
+  Client client = open(client_options());
+  std::deque<std::future<Result<std::string>>> reads;
+  for (int count = 0; count < 200; ++count)
+    reads.push_back(client.read("", long_read));
+  for (auto& each : reads)
+    EXPECT_EQ(each.get().value().size(), 500'000u);
+  EXPECT_EQ(queries, 200) << "no query was repeated";
+  servers_[0].replica.reset();
+}
+
 class ThreeServers : public ClientPortTest {
  protected:
   ThreeServers() : ClientPortTest(3) {}

@@ -103,6 +103,11 @@ class SessionTest : public testing::Test {
   }
   Replica& replica(std::size_t id = 1) { return *members_[id - 1].replica; }
   Replica::Session open(std::size_t id = 1) { return replica(id).open_session(long_enough).get().value(); }
+  Replica::Session open_in_log(std::size_t id = 1) {
+    Replica::Session session = open(id);
+    EXPECT_TRUE(session.submit("0", long_enough).get());
+    return session;
+  }
   static std::string reply_in(const Result<Applied>& result) { return result ? result->reply : result.error().message; }
   std::size_t snapshot_size() {
     return replica().read([this] { return snapshot_of(members_[0].machine).size(); }, {.timeout = 60s}).get().value();
@@ -151,7 +156,7 @@ TEST_F(SessionTest, IsClosedWhenItsHandleIsDestroyed) {
   ASSERT_TRUE(replica().submit("0", long_enough).get());  // the table has more fields after the first command
   const std::size_t empty = snapshot_size();
   {
-    const Replica::Session session = open();
+    const Replica::Session session = open_in_log();
     EXPECT_GT(snapshot_size(), empty);
   }
   ASSERT_TRUE(replica().submit("0", long_enough).get());  // in the log after the end of the session
@@ -193,8 +198,8 @@ TEST_F(ThreeReplicas, ACommandWithAnUnknownOutcomeIsRepeated) {
   while (leader == 0)
     leader = replica(1).status().get().value().raft.leader.value();
   const std::size_t follower = leader == 1 ? 2 : 1;
-  Replica::Session dropped_session = open(follower);
-  Replica::Session session = open(follower);
+  Replica::Session dropped_session = open_in_log(follower);
+  Replica::Session session = open_in_log(follower);
 
   members_[follower - 1].ear.deaf = true;
   auto without = replica(follower).submit("100", long_enough);
@@ -202,7 +207,7 @@ TEST_F(ThreeReplicas, ACommandWithAnUnknownOutcomeIsRepeated) {
   auto known = session.submit("5", long_enough);
   while (reply_in(replica(leader).submit("0", long_enough).get()) != "115") {
   }
-  const Replica::Session third = open(leader);  // there may be two
+  const Replica::Session third = open_in_log(leader);  // there may be two
   for (int i = 0; i < 3; ++i) {
     ASSERT_TRUE(replica(leader).submit("1", long_enough).get());
     take_snapshot(leader);
