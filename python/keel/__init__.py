@@ -7,9 +7,10 @@ from ._client import Client
 from ._consumer import Consumer, History, Snapshot
 from ._errors import (CompactedError, ConflictError, CorruptError, DeniedError, DiscardedError, Error, ExistsError,
                       FailedError, InvalidError, IoError, LeadershipLostError, LockedError, NoDataError, NoLeaderError,
-                      NoQuorumError, NotFoundError, NotLeaderError, Outcome, OverloadedError, SessionExpiredError,
-                      StoppingError, StorageFailedError, TimedOutError, TooLargeError, UnsupportedError,
-                      WrongClusterError, WrongIncarnationError, WrongNodeError, WrongTermError, WrongVersionError)
+                      NoQuorumError, NotFoundError, NotLeaderError, Outcome, OverloadedError, ReplyLostError,
+                      SessionExpiredError, StoppingError, StorageFailedError, TimedOutError, TooLargeError,
+                      UnsupportedError, WrongClusterError, WrongIncarnationError, WrongNodeError, WrongTermError,
+                      WrongVersionError)
 from ._host_name import id_from_host_name
 from ._leading import LeaderTask, Leadership
 from ._machine import Command, Machine
@@ -28,8 +29,8 @@ __all__ = ["Applied", "Client", "Command", "CompactedError", "ConflictError", "C
            "DiscardedError", "Error", "ExistsError", "FailedError", "History", "InvalidError", "IoError", "LeaderTask",
            "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "MemberCheck",
            "Method", "Metrics", "NoDataError", "NoLeaderError", "NoQuorumError", "NotFoundError", "NotLeaderError",
-           "Outcome", "OverloadedError", "Replica", "Rollback", "Rows", "Session", "SessionExpiredError", "Since",
-           "Snapshot", "SqliteStore", "StateCheck", "Status", "StoppingError", "StorageFailedError", "TimedOutError",
-           "TooLargeError", "TypedMachine", "UnhandledError", "UnsupportedError", "User", "WrongClusterError",
-           "WrongIncarnationError", "WrongNodeError", "WrongTermError", "WrongVersionError", "command",
-           "id_from_host_name", "query", "recipes", "restore", "testing"]
+           "Outcome", "OverloadedError", "Replica", "ReplyLostError", "Rollback", "Rows", "Session",
+           "SessionExpiredError", "Since", "Snapshot", "SqliteStore", "StateCheck", "Status", "StoppingError",
+           "StorageFailedError", "TimedOutError", "TooLargeError", "TypedMachine", "UnhandledError", "UnsupportedError",
+           "User", "WrongClusterError", "WrongIncarnationError", "WrongNodeError", "WrongTermError",
+           "WrongVersionError", "command", "id_from_host_name", "query", "recipes", "restore", "testing"]

@@ -93,7 +93,8 @@ class Results(Structure):
 
 
 class CallOptions(Sized):
-    _fields_ = _fields(struct_size=c_size_t, timeout_ms=c_int64, max_age_ms=c_int64, read_level=c_int64)
+    _fields_ = _fields(struct_size=c_size_t, timeout_ms=c_int64, max_age_ms=c_int64, read_level=c_int64,
+                       expected_term=c_uint64)
 
 
 class Member(Structure):
@@ -112,11 +113,12 @@ class ReplicaOptions(Sized):
         closed=Ended, user=c_void_p, max_machine_stall_ms=c_int64, machine_on=c_void_p, callbacks_on=c_void_p,
         versions_on=c_void_p, tuning=POINTER(Pair), tuning_count=c_size_t, sqlite_file=c_char_p, sqlite_schema=c_char_p,
         metrics=Collect, recipes=c_int64, min_election_voters=c_uint64, closing_snapshot_time_ms=c_int64,
-        release=c_char_p, own_address=c_char_p, hold_differing_release=c_int64, reserved=c_int64)
+        release=c_char_p, own_address=c_char_p, hold_differing_release=c_int64, reserved=c_int64,
+        exactly_once=c_int64, member_data=c_char_p, query_threads=c_int64)
 
 
 class MemberStatus(Structure):
-    _fields_ = _fields(id=c_uint64, address=c_char_p, role=c_int, priority=c_int)
+    _fields_ = _fields(id=c_uint64, address=c_char_p, role=c_int, priority=c_int, data=c_char_p)
 
 
 class UserStatus(Structure):
@@ -160,7 +162,7 @@ class ClientOptions(Sized):
 
 class Submission(Sized):
     _fields_ = _fields(struct_size=c_size_t, bytes=c_char_p, sizes=c_char_p, count=c_size_t, first_ticket=c_uint64,
-                       timeout_ms=c_int64)
+                       timeout_ms=c_int64, expected_term=c_uint64)
 
 
 class Answer(Structure):
@@ -214,6 +216,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "status_free": (None, _HANDLE),
     "replica_change_members_async": (_ERROR, _HANDLE, POINTER(MemberChange), c_size_t, c_uint64, *_CALL),
     "replica_change_user_async": (_ERROR, _HANDLE, POINTER(UserChange), *_CALL),
+    "replica_take_snapshot_async": (_ERROR, _HANDLE, *_CALL),
     "replica_backup_async": (_ERROR, _HANDLE, c_char_p, *_CALL),
     "restore": (_ERROR, POINTER(ReplicaOptions), c_char_p, c_uint64),
     "session_open_async": (_ERROR, _HANDLE, *_CALL),

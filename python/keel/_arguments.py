@@ -101,7 +101,8 @@ def as_choice(word: str, choices: Any, name: str) -> int:
 
 
 def call_options(timeout: float | None, level: ReadLevel = "linearizable",
-                 max_age: float | None = None) -> _abi.CallOptions:
+                 max_age: float | None = None, expected_term: int | None = None) -> _abi.CallOptions:
     return _abi.CallOptions(timeout_ms=as_milliseconds(timeout, "timeout"),
                             max_age_ms=as_milliseconds(max_age, "max_age"),
-                            read_level=as_choice(level, ReadLevel, "level"))
+                            read_level=as_choice(level, ReadLevel, "level"),
+                            expected_term=as_number(expected_term, "expected_term"))

@@ -43,13 +43,14 @@ class Client(Owner):
             password_file=_as_path(password_file, "password_file"), log=log)
         super().__init__(_THREADS, _abi.ClientOptions(**self._options))
 
-    async def submit_async(self, command: Data, *, timeout: float | None = None) -> Applied:
+    async def submit_async(self, command: Data, *, timeout: float | None = None,
+                           expected_term: int | None = None) -> Applied:
         """Like `submit`. A command whose task is cancelled may still be applied."""
         data = command if type(command) is bytes else as_bytes(command, "command")
         channel = running_channel()
         # Looking for a fork takes a system call, so only the first command in a turn of the loop does that.
         handle = self._handle if self._handle is channel.target else self._open_handle()
-        return await channel.submit(handle, data, timeout)
+        return await channel.submit(handle, data, timeout, expected_term)
 
     def read(self, query: Data, *, level: ReadLevel = "linearizable", max_age: float | None = None,
              timeout: float | None = None) -> bytes:

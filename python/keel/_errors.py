@@ -169,6 +169,11 @@ class DeniedError(Error):
     code = "denied"
 
 
+class ReplyLostError(Error):
+    """The command was applied, but its reply is no longer kept. Do not submit it again."""
+    code = "reply_lost"
+
+
 _classes = {each.code: each for each in Error.__subclasses__()}
 
 

@@ -13,7 +13,7 @@ import weakref
 from typing import Any
 
 from . import _abi
-from ._arguments import as_milliseconds
+from ._arguments import as_milliseconds, as_number
 from ._calls import Applied, check_may_wait
 from ._errors import Error, check, error_of
 from ._handles import Handle, after_fork
@@ -32,11 +32,12 @@ class _Queue:
         check(_abi.library().keel_queue_open(self.handle.output))
         self._submission = _abi.Submission()
 
-    def submit(self, target: Handle, commands: list[bytes], first_ticket: int, timeout_ms: int) -> None:
+    def submit(self, target: Handle, commands: list[bytes], first_ticket: int, timeout_ms: int, term: int) -> None:
         submission = self._submission
         submission.bytes = b"".join(commands)
         submission.sizes = array.array("Q", map(len, commands)).tobytes()
         submission.count, submission.first_ticket, submission.timeout_ms = len(commands), first_ticket, timeout_ms
+        submission.expected_term = term
         try:
             check(_abi.with_gil(target.kind + "_submit_to")(target.usable(), self.handle, submission))
         finally:
@@ -54,14 +55,16 @@ _idle: list[_Queue] = []
 after_fork.append(_idle.clear)
 
 
-def submit_and_wait(target: Handle, command: bytes, timeout: float | None) -> Applied:
+def submit_and_wait(target: Handle, command: bytes, timeout: float | None, expected_term: int | None) -> Applied:
     check_may_wait()
+    flush_gathered()
     timeout_ms = as_milliseconds(timeout, "timeout")
+    term = 0 if expected_term is None else as_number(expected_term, "expected_term")
     try:
         queue = _idle.pop()
     except IndexError:
         queue = _Queue()
-    queue.submit(target, [command], 0, timeout_ms)
+    queue.submit(target, [command], 0, timeout_ms, term)
     while not (address := _abi.library().keel_queue_take(queue.handle, _LOOK_MS)):
         pass
     (_, answer), = _answers_at(address)
@@ -76,7 +79,7 @@ class _Channel:
     """The queue of one event loop, which owns this object through its reader.
 
     The first command in a turn of the loop is submitted at once. While others are pending, those that follow it with
-    the same target and timeout are gathered until the next turn.
+    the same target and options are gathered until the next turn.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -89,45 +92,48 @@ class _Channel:
         self.target: Handle | None = None  # of the latest command in this turn; others only read it
         self._timeout: float | None = None
         self._timeout_ms = 0
+        self._expected_term: int | None = None
         descriptor = ctypes.c_int()
         check(_abi.library().keel_queue_descriptor(self._queue.handle, descriptor))
         contextvars.Context().run(loop.add_reader, descriptor.value, self._deliver)  # keeps no caller's variables
 
-    def submit(self, target: Handle, command: bytes, timeout: float | None) -> "asyncio.Future[Applied]":
-        is_first = target is not self.target or timeout != self._timeout
+    def submit(self, target: Handle, command: bytes, timeout: float | None,
+               expected_term: int | None) -> "asyncio.Future[Applied]":
+        is_first = target is not self.target or timeout != self._timeout or expected_term != self._expected_term
         if is_first:
-            self._turn_to(target, timeout)
+            self._turn_to(target, timeout, expected_term)
         future = self._waiting[self._next_ticket] = self._loop.create_future()
         self._next_ticket += 1
         self._gathered.append(command)
         if not self._is_gathering:
             self._end_turn()
         elif is_first or len(self._gathered) == _MOST_GATHERED:
-            self._flush()
+            self.flush()
         return future
 
-    def _turn_to(self, target: Handle, timeout: float | None) -> None:
+    def _turn_to(self, target: Handle, timeout: float | None, expected_term: int | None) -> None:
         check_may_wait()
         timeout_ms = as_milliseconds(timeout, "timeout")
-        self._flush()
+        as_number(expected_term, "expected_term")
+        self.flush()
         if not self._is_gathering and self._waiting:  # a lone command saves the loop this turn
             self._is_gathering = True
             self._loop.call_soon(self._end_turn)
-        self.target, self._timeout, self._timeout_ms = target, timeout, timeout_ms
+        self.target, self._timeout, self._timeout_ms, self._expected_term = target, timeout, timeout_ms, expected_term
 
     def _end_turn(self) -> None:
         try:
-            self._flush()
+            self.flush()
         finally:
             self.target, self._is_gathering = None, False
 
-    def _flush(self) -> None:
+    def flush(self) -> None:
         if not self._gathered or self.target is None:
             return
         commands, self._gathered = self._gathered, []
         tickets = range(self._next_ticket - len(commands), self._next_ticket)
         try:
-            self._queue.submit(self.target, commands, tickets.start, self._timeout_ms)
+            self._queue.submit(self.target, commands, tickets.start, self._timeout_ms, self._expected_term or 0)
         except Exception as error:
             for ticket in tickets:
                 if not (future := self._waiting.pop(ticket)).done():
@@ -154,6 +160,14 @@ def running_channel() -> _Channel:
     known = _channels.get(id(loop))
     channel = None if known is None else known()
     return _open_channel(loop) if channel is None else channel
+
+
+def flush_gathered() -> None:
+    """Call this before a command takes another way than the running loop's channel, so that it overtakes none."""
+    known = _channels.get(id(asyncio._get_running_loop())) if _channels else None
+    channel = None if known is None else known()
+    if channel is not None:
+        channel.flush()
 
 
 def _open_channel(loop: asyncio.AbstractEventLoop) -> _Channel:

@@ -16,6 +16,7 @@ from ._leading import Leadership, LeaderTask
 from ._machine import Machine, refuse_used
 from ._metrics import Metrics
 from ._owner import Owner
+from ._queues import flush_gathered
 from ._release import release_of
 from ._sqlite import SqliteStore
 from ._status import MemberChange, StateCheck, Status, UserRole, change_of, check_at, status_of
@@ -88,7 +89,7 @@ def _required(cluster: str, id: int, members: Mapping[int, str], directory: File
 
 
 class Session(Submitter):
-    """Commands that are applied exactly once: an attempt with an unknown outcome is repeated, until the timeout."""
+    """Commands that are applied exactly once, and in the order of their submission. It renews itself."""
     _kind = "session"
 
     def __init__(self, replica: "Replica", address: int) -> None:
@@ -132,7 +133,8 @@ class Replica(Owner):
                  metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None,
                  min_election_voters: int | None = None, closing_snapshot_time: float | None = None,
                  release: str | None = None, own_address: str | None = None,
-                 hold_differing_release: bool = False) -> None:
+                 hold_differing_release: bool = False, exactly_once: bool = False, member_data: str | None = None,
+                 query_threads: int | None = None) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
         machine: an object that has executed and loaded nothing, because it gets the log from the last snapshot on.
@@ -141,6 +143,9 @@ class Replica(Owner):
         directory: for the log and the snapshots. It is created if necessary, and locked.
         start: while the directory is empty, "new_cluster" may only found a cluster, and "existing" may only join one.
         sessions: allows `open_session` and clients with `exactly_once`. Set it from the beginning, on every replica.
+        exactly_once: this replica's commands are applied once, and in the order of their submission. Needs `sessions`.
+        member_data: at most 255 bytes that all members find in `Member.data`, such as where this one serves its users.
+        query_threads: runs up to this many queries at once, which helps if they release the GIL. They must not write.
         first_members: the members at the very first start, for an empty directory if they have changed since.
         min_election_voters (a majority of the first members): a floor under the number of voters, fixed at founding.
         join_through: admin ports of a running cluster, which this replica joins. `members` need only have itself.
@@ -173,6 +178,9 @@ class Replica(Owner):
             **_required(cluster, id, members, directory),
             start=as_choice(start, Start, "start"),
             sessions=as_flag(sessions, "sessions"),
+            exactly_once=as_flag(exactly_once, "exactly_once"),
+            member_data=as_text(member_data, "member_data"),
+            query_threads=as_number(query_threads, "query_threads"),
             first_members=first, first_member_count=len(first),
             min_election_voters=as_number(min_election_voters, "min_election_voters"),
             join_through=admin_ports, join_through_count=len(admin_ports),
@@ -238,17 +246,18 @@ class Replica(Owner):
             raise InvalidError("this replica was opened without a machine")
         return self._machine
 
-    def submit_all(self, commands: Iterable[Data], *, timeout: float | None = None) -> list[Applied | Error]:
+    def submit_all(self, commands: Iterable[Data], *, timeout: float | None = None,
+                   expected_term: int | None = None) -> list[Applied | Error]:
         """Submits many commands at once, and returns the result or the error of each.
 
         They are separate commands: others may come between them, and each can fail alone. If this call raises
         OverloadedError, TooLargeError or StoppingError, none was submitted.
         """
-        return wait(self._submit_all, commands, timeout)
+        return wait(self._submit_all, commands, timeout, expected_term)
 
-    async def submit_all_async(self, commands: Iterable[Data], *,
-                               timeout: float | None = None) -> list[Applied | Error]:
-        return await wait_async(self._submit_all, commands, timeout)
+    async def submit_all_async(self, commands: Iterable[Data], *, timeout: float | None = None,
+                               expected_term: int | None = None) -> list[Applied | Error]:
+        return await wait_async(self._submit_all, commands, timeout, expected_term)
 
     def wait_until_ready(self, *, timeout: float | None = None) -> None:
         """Waits until `Status.not_ready` is None. After 10 s by default, TimedOutError says why it is not."""
@@ -340,6 +349,13 @@ class Replica(Owner):
                                 timeout: float | None = None) -> None:
         await wait_async(self._change_user, name, role, password, is_enabled, remove, force, timeout)
 
+    def take_snapshot(self, *, timeout: float | None = None) -> int:
+        """Saves a snapshot of all that this replica has applied, and returns its last index once it is durable."""
+        return wait(self._take_snapshot, timeout)
+
+    async def take_snapshot_async(self, *, timeout: float | None = None) -> int:
+        return await wait_async(self._take_snapshot, timeout)
+
     def backup(self, path: File, *, local: bool = False, timeout: float | None = None) -> int:
         """Writes a backup into a new file, and returns the index of its last entry. A `local` one needs no leader."""
         return wait(self._backup, path, local, timeout)
@@ -350,10 +366,13 @@ class Replica(Owner):
     def _read(self, query: Callable[[], T], options: _abi.CallOptions) -> "Future[T]":
         return begin(self, Read(query), "replica_read", self._handle, _query, options)
 
-    def _submit_all(self, commands: Iterable[Data], timeout: float | None) -> "Future[list[Applied | Error]]":
+    def _submit_all(self, commands: Iterable[Data], timeout: float | None,
+                    expected_term: int | None) -> "Future[list[Applied | Error]]":
         given = as_commands(commands)
+        flush_gathered()
         return begin(self, _outcomes_at, "replica_submit_all", self._handle, (ctypes.c_char_p * len(given))(*given),
-                     (ctypes.c_size_t * len(given))(*map(len, given)), len(given), call_options(timeout))
+                     (ctypes.c_size_t * len(given))(*map(len, given)), len(given),
+                     call_options(timeout, expected_term=expected_term))
 
     def _wait_until_ready(self, timeout: float | None) -> "Future[int]":
         return begin(self, _index_at, "replica_wait_until_ready", self._handle, call_options(timeout))
@@ -385,6 +404,9 @@ class Replica(Owner):
                                  enabled=0 if is_enabled is None else 1 if is_enabled else -1, remove=bool(remove),
                                  force=bool(force))
         return begin(self, _index_at, "replica_change_user", self._handle, change, call_options(timeout))
+
+    def _take_snapshot(self, timeout: float | None) -> "Future[int]":
+        return begin(self, _index_at, "replica_take_snapshot", self._handle, call_options(timeout))
 
     def _backup(self, path: File, local: bool, timeout: float | None) -> "Future[int]":
         return begin(self, _index_at, "replica_backup", self._handle, as_text(path, "path"),

@@ -19,6 +19,7 @@ class Member:
     address: str
     role: MemberRole
     priority: int
+    data: str = ""  # its `member_data`
 
 
 @dataclasses.dataclass(frozen=True)
@@ -122,7 +123,8 @@ def status_of(given: _abi.Status) -> Status:
         is_member=bool(given.is_member), not_ready=error_of(given.not_ready.contents) if given.not_ready else None,
         failure=error_of(given.failure.contents) if given.failure else None, admin_address=_text(given.admin_address),
         client_address=_text(given.client_address), members_index=given.members_index,
-        members=[Member(m.id, _text(m.address), _word(MemberRole, m.role - 1), m.priority) for m in members],
+        members=[Member(m.id, _text(m.address), _word(MemberRole, m.role - 1), m.priority, _text(m.data))
+                 for m in members],
         users=[User(_text(u.name), _word(UserRole, u.role - 1), bool(u.is_enabled)) for u in users],
         settings=_texts(given.settings, given.setting_count),
         shared_settings=_texts(given.shared_settings, given.shared_setting_count),

@@ -5,7 +5,7 @@ from typing import TypeVar
 from ._arguments import Data, as_bytes, call_options
 from ._calls import Applied as Applied, applied_at as applied_at, begin, wait
 from ._handles import Handle, may_wait_for_an_end, wait_for_an_end
-from ._queues import running_channel, submit_and_wait
+from ._queues import flush_gathered, running_channel, submit_and_wait
 from ._threads import Future, uses_gevent
 
 _Self = TypeVar("_Self", bound="Closing")
@@ -52,21 +52,24 @@ class Submitter(Closing):
     def _open_handle(self) -> Handle:
         """The handle for a call."""
 
-    def submit(self, command: Data, *, timeout: float | None = None) -> Applied:
+    def submit(self, command: Data, *, timeout: float | None = None, expected_term: int | None = None) -> Applied:
         """Replicates a command, and waits for its reply: 10 s by default, the wait for a leader included.
 
-        After an Error, its `outcome` says whether the command may still be applied. After Ctrl-C it may.
+        After an Error, its `outcome` says whether the command may still be applied. After Ctrl-C it may. With
+        `expected_term`, such as `Status.term`, it raises WrongTermError in any other term. A client refuses that.
         """
         if uses_gevent():  # a queue would block all greenlets
-            return wait(self._submit, command, timeout)
-        return submit_and_wait(self._open_handle(), as_bytes(command, "command"), timeout)
+            return wait(self._submit, command, timeout, expected_term)
+        return submit_and_wait(self._open_handle(), as_bytes(command, "command"), timeout, expected_term)
 
-    async def submit_async(self, command: Data, *, timeout: float | None = None) -> Applied:
+    async def submit_async(self, command: Data, *, timeout: float | None = None,
+                           expected_term: int | None = None) -> Applied:
         """Like `submit`. A command whose task is cancelled may still be applied."""
         data = command if type(command) is bytes else as_bytes(command, "command")
-        return await running_channel().submit(self._open_handle(), data, timeout)
+        return await running_channel().submit(self._open_handle(), data, timeout, expected_term)
 
-    def _submit(self, command: Data, timeout: float | None) -> "Future[Applied]":
+    def _submit(self, command: Data, timeout: float | None, expected_term: int | None) -> "Future[Applied]":
         data = as_bytes(command, "command")
+        flush_gathered()
         return begin(self, applied_at, f"{self._kind}_submit", self._open_handle(), data, len(data),
-                     call_options(timeout))
+                     call_options(timeout, expected_term=expected_term))

@@ -13,7 +13,7 @@ from ._arguments import Data, as_bytes, as_milliseconds, as_number, as_seconds
 from ._calls import Applied
 from ._consumer import Snapshot
 from ._errors import (Error, FailedError, InvalidError, NoLeaderError, Outcome, OverloadedError, StoppingError,
-                      TooLargeError, UnsupportedError, WrongVersionError)
+                      TooLargeError, UnsupportedError, WrongTermError, WrongVersionError)
 from ._machine import Machine, note_use, refuse_used
 from ._submitter import Submitter
 from ._testing_run import TERM, Entry, Run, Saved
@@ -45,20 +45,26 @@ def _nearest_millisecond(nanoseconds: int) -> int:
     return (nanoseconds + 500_000) // 1_000_000
 
 
+def _check_term(expected_term: int | None) -> None:
+    if as_number(expected_term, "expected_term") not in (0, TERM):
+        raise WrongTermError(f"the current term is {TERM}, not {expected_term}")
+
+
 class _Direct(Submitter):
     """Submits without the library's queues."""
 
-    def submit(self, command: Data, *, timeout: float | None = None) -> Applied:
-        return self._submit(command, timeout).result()
+    def submit(self, command: Data, *, timeout: float | None = None, expected_term: int | None = None) -> Applied:
+        return self._submit(command, timeout, expected_term).result()
 
-    async def submit_async(self, command: Data, *, timeout: float | None = None) -> Applied:
-        return await self._submit(command, timeout).result_async()
+    async def submit_async(self, command: Data, *, timeout: float | None = None,
+                           expected_term: int | None = None) -> Applied:
+        return await self._submit(command, timeout, expected_term).result_async()
 
 
 class _Session(_Direct, _replica.Session):
-    def _submit(self, command: Data, timeout: float | None) -> "Future[Applied]":
+    def _submit(self, command: Data, timeout: float | None, expected_term: int | None) -> "Future[Applied]":
         self._open_handle()  # raises if the session is closed
-        return self.replica._submit(command, timeout)
+        return self.replica._submit(command, timeout, expected_term)
 
 
 class Replica(_Direct, _replica.Replica):
@@ -214,18 +220,21 @@ class Replica(_Direct, _replica.Replica):
             self._fire_until(self._now_ms())
         return applied
 
-    def _submit(self, command: Data, timeout: float | None) -> "Future[Applied]":
+    def _submit(self, command: Data, timeout: float | None, expected_term: int | None) -> "Future[Applied]":
         as_milliseconds(timeout, "timeout")  # refuses what a real replica refuses
         with self._calling():
+            _check_term(expected_term)
             return _finished(self._execute(as_bytes(command, "command")))
 
-    def _submit_all(self, commands: Iterable[Data], timeout: float | None) -> "Future[list[Applied | Error]]":
+    def _submit_all(self, commands: Iterable[Data], timeout: float | None,
+                    expected_term: int | None) -> "Future[list[Applied | Error]]":
         as_milliseconds(timeout, "timeout")
         given = _replica.as_commands(commands)
         outcomes: list[Applied | Error] = []
         with self._calling():
             for command in given:
                 try:
+                    _check_term(expected_term)
                     outcomes.append(self._execute(command))
                 except Error as error:
                     outcomes.append(error)

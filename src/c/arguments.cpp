@@ -113,6 +113,8 @@ ReplicaOptions options_of(const keel_replica_options& given) {
   options.join_through = texts_of(given.join_through, given.join_through_count, "join_through");
   options.release = text_or_empty(given.release);
   options.hold_differing_release = given.hold_differing_release != 0;
+  options.exactly_once = given.exactly_once != 0;
+  options.member_data = text_or_empty(given.member_data);
   options.listen = text_or_empty(given.listen);
   if (given.start != KEEL_START_JOIN_OR_FOUND) options.start = enum_of(given.start, Start::existing, "start");
   options.own_address = text_or_empty(given.own_address);

@@ -18,6 +18,16 @@ keel_result* Value::lend() noexcept {
   return this;
 }
 
+CallOptions call_options(std::int64_t timeout_ms, std::uint64_t expected_term) {
+  return {.timeout = duration_of(timeout_ms, CallOptions().timeout, "timeout_ms"),
+          .expected_term = expected_term == 0 ? std::nullopt : std::optional(Term(expected_term))};
+}
+
+CallOptions call_options_of(const keel_call_options* options) {
+  const keel_call_options given = sized(options, "keel_call_options");
+  return call_options(given.timeout_ms, given.expected_term);
+}
+
 Duration timeout_of(const keel_call_options* options, Duration otherwise) {
   return duration_of(sized(options, "keel_call_options").timeout_ms, otherwise, "timeout_ms");
 }

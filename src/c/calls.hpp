@@ -54,6 +54,8 @@ const T* const* point_to(const std::vector<T>& elements, std::vector<const T*>& 
   return pointers.data();
 }
 
+[[nodiscard]] CallOptions call_options(std::int64_t timeout_ms, std::uint64_t expected_term);
+[[nodiscard]] CallOptions call_options_of(const keel_call_options* options);
 [[nodiscard]] Duration timeout_of(const keel_call_options* options, Duration otherwise = CallOptions().timeout);
 [[nodiscard]] ReadOptions read_options_of(const keel_call_options* options);
 

@@ -8,7 +8,7 @@ namespace {
 
 void submit_to_cluster(keel_client& handle, const void* command, std::size_t size, const keel_call_options* options,
                        Completion<Value> done) {
-  handle.owner->client().submit(bytes_of(command, size, "command"), {timeout_of(options)},
+  handle.owner->client().submit(bytes_of(command, size, "command"), call_options_of(options),
                                 as_value<Applied>(std::move(done)));
 }
 

@@ -47,6 +47,11 @@ void LentThread::stop() {
   changed_.notify_one();
 }
 
+bool LentThread::has_due_task() const {
+  const std::scoped_lock lock(mutex_);
+  return !posted_.empty() || (!timers_.empty() && timers_.begin()->first.first <= now());
+}
+
 bool LentThread::is_running_here() const {
   const std::scoped_lock lock(mutex_);
   return runner_ == std::this_thread::get_id();

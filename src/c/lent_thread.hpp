@@ -26,6 +26,8 @@ class LentThread final : public Executor {
   void run();
   void stop();
   [[nodiscard]] bool is_running_here() const;
+  // Whether a task waits for the thread.
+  [[nodiscard]] bool has_due_task() const;
 
   // Runs `function` soon. The future has its result or its exception.
   template <class Function>

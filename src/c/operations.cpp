@@ -67,6 +67,11 @@ void change_user(keel_replica& handle, const keel_user_change* given, const keel
   });
 }
 
+void take_snapshot(keel_replica& handle, const keel_call_options* options, Completion<Value> done) {
+  const auto at = [](Index index) { return Value({}, {.term = Term(), .index = index}); };
+  handle.owner->replica().take_snapshot({timeout_of(options)}, converted<Index>(std::move(done), at));
+}
+
 void back_up(keel_replica& handle, const char* path, const keel_call_options* options, Completion<Value> done) {
   const BackupOptions how{.local = read_options_of(options).level == ReadLevel::local,
                           .timeout = timeout_of(options, BackupOptions().timeout)};
@@ -96,6 +101,16 @@ extern "C" keel_error* keel_replica_change_user(keel_replica* replica, const kee
 extern "C" keel_error* keel_replica_change_user_async(keel_replica* replica, const keel_user_change* change,
                                                       const keel_call_options* options, keel_done done, void* user) {
   return begin_call<Value>(replica, done, user, change_user, change, options);
+}
+
+extern "C" keel_error* keel_replica_take_snapshot(keel_replica* replica, const keel_call_options* options,
+                                                  keel_result** result) {
+  return await_call<Value>(replica, result, take_snapshot, options);
+}
+
+extern "C" keel_error* keel_replica_take_snapshot_async(keel_replica* replica, const keel_call_options* options,
+                                                        keel_done done, void* user) {
+  return begin_call<Value>(replica, done, user, take_snapshot, options);
 }
 
 extern "C" keel_error* keel_replica_backup(keel_replica* replica, const char* path, const keel_call_options* options,

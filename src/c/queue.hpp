@@ -39,7 +39,7 @@ template <class Handle, class Submit>
     const Owner::Pass pass(*required(handle, Handle::name).owner);
     const std::shared_ptr<Queue>& answers = queue_with_room(queue);
     keel_submission rest = submission_of(given);
-    const CallOptions options{duration_of(rest.timeout_ms, CallOptions().timeout, "timeout_ms")};
+    const CallOptions options = call_options(rest.timeout_ms, rest.expected_term);
     for (const std::uint64_t size : std::span(rest.sizes, rest.count)) {
       submit(std::string_view(rest.bytes, size), options, Ticket(answers, rest.first_ticket++));
       rest.bytes += size;

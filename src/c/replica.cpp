@@ -13,7 +13,7 @@ namespace {
 // The lambda takes any type of `done`, because wrapping `done` in a Completion would cost each command an allocation.
 constexpr auto submit_to_replica = [](keel_replica& handle, const void* command, std::size_t size,
                                       const keel_call_options* options, auto done) {
-  handle.owner->replica().submit(bytes_of(command, size, "command"), {timeout_of(options)},
+  handle.owner->replica().submit(bytes_of(command, size, "command"), call_options_of(options),
                                  as_value<Applied>(std::move(done)));
 };
 
@@ -43,7 +43,11 @@ ReplicaOwner::ReplicaOwner(const keel_replica_options& given, const keel_machine
   if (store_) options.make_log = store_->log();
   if (machine_ && !store_) machine_->admit(options.cluster, options.directory.string());
   // ReplicaOptions takes no lent thread, and the metrics need the machine's thread before the replica opens.
-  MachineLayers::Wanted wanted{.thread = given.machine_thread != 0, .lent_thread = lent};
+  const int query_threads = number_between(given.query_threads, 0, MachineLayers::most_query_threads, "query_threads");
+  MachineLayers::Wanted wanted{.thread = given.machine_thread != 0 || query_threads > 0,
+                               .lent_thread = lent,
+                               .query_threads = static_cast<std::size_t>(query_threads),
+                               .has_due_task = [lent] { return lent->has_due_task(); }};
   if (given.sessions != 0) wanted.sessions = Tuning(given).session_limits();
   layers_.emplace(own_machine(given), wanted);
   options.clients.answer = answerer();

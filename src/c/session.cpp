@@ -27,12 +27,12 @@ class NewSession {
 
 void open_session(keel_replica& handle, const keel_call_options* options, Completion<NewSession> done) {
   const auto keep = [owner = handle.owner](Replica::Session session) { return NewSession(owner, std::move(session)); };
-  handle.owner->replica().open_session({timeout_of(options)}, converted<Replica::Session>(std::move(done), keep));
+  handle.owner->replica().open_session(call_options_of(options), converted<Replica::Session>(std::move(done), keep));
 }
 
 void submit_in_session(keel_session& handle, const void* command, std::size_t size, const keel_call_options* options,
                        Completion<Value> done) {
-  handle.session.lock()->submit(bytes_of(command, size, "command"), {timeout_of(options)},
+  handle.session.lock()->submit(bytes_of(command, size, "command"), call_options_of(options),
                                 as_value<Applied>(std::move(done)));
 }
 

@@ -56,8 +56,8 @@ class Status : public keel_status {
 
   void list(const Configuration& configuration) {
     for (const Member& member : configuration.members)
-      members_.push_back(
-          {member.id.value(), member.address.c_str(), static_cast<int>(member.role) + 1, member.priority});
+      members_.push_back({member.id.value(), member.address.c_str(), static_cast<int>(member.role) + 1, member.priority,
+                          member.data.c_str()});
     for (const User& user : configuration.access.users)
       users_.push_back({user.name.c_str(), static_cast<int>(user.role) + 1, user.is_enabled ? 1 : 0});
     members = point_to(members_, member_pointers_);

@@ -52,7 +52,7 @@ void submit_all(keel_replica& handle, const char* const* commands, const std::si
   for (std::size_t i = 0; i < count; ++i)
     all.emplace_back(bytes_of(commands[i], sizes[i], "a command"));
   const auto convert = [](Replica::Results results) { return Outcomes(std::move(results)); };
-  handle.owner->replica().submit_all(std::move(all), {timeout_of(options)},
+  handle.owner->replica().submit_all(std::move(all), call_options_of(options),
                                      converted<Replica::Results>(std::move(done), convert));
 }
 

@@ -1,4 +1,5 @@
 """Each option has its effect, or is refused. Errors name it as Python spells it."""
+import asyncio
 import inspect
 import json
 import logging
@@ -219,6 +220,62 @@ class Effects(Sole):
         replica = self.open(client_listen=ANY_PORT, sessions=True, directory=self.folder / "other")
         self.assertEqual(self.client_of(replica, exactly_once=True).submit("a", timeout=LONG).text, "a")
 
+    def test_a_replica_with_exactly_once_renews_its_session(self):
+        self.assertRaisesRegex(keel.InvalidError, "needs sessions", self.open, exactly_once=True)
+        replica = self.open(sessions=True, exactly_once=True, tuning={"max_sessions": 1})
+        self.assertEqual(replica.submit("a", timeout=LONG).text, "a")
+        other = replica.open_session().submit("b", timeout=LONG)
+        renewed = replica.submit("c", timeout=LONG)
+        self.assertEqual(renewed.text, "abc")
+        self.assertGreaterEqual(renewed.index, other.index + 3)
+
+    def test_submit_all_overtakes_no_command_of_the_same_turn(self):
+        replica = self.open(sessions=True, exactly_once=True)
+
+        async def run():
+            calls = [replica.submit_async(text, timeout=LONG) for text in "abc"]
+            return await asyncio.gather(*calls, replica.submit_all_async(["d"], timeout=LONG))
+        self.assertEqual(asyncio.run(run())[-1][0].text, "abcd")
+
+    def test__member_data(self):
+        self.assertRaisesRegex(keel.Error, "255", self.open, member_data="x" * 256)
+        replica = self.open(member_data="http://zürich")
+        until(lambda: replica.status().members[0].data == "http://zürich")
+
+    def test__query_threads(self):
+        self.assertRaisesRegex(keel.InvalidError, "query_threads", self.open, query_threads=1000)
+        replica = self.open(query_threads=2)
+        replica.submit("a", timeout=LONG)
+        both = threading.Barrier(2, timeout=LONG)
+        other = threading.Thread(target=lambda: replica.read(both.wait, timeout=LONG))
+        other.start()
+        self.assertIn(replica.read(both.wait, timeout=LONG), (0, 1))
+        other.join()
+        self.assertEqual(replica.submit("b", timeout=LONG).text, "ab")
+
+    def test_expected_term_keeps_a_command_out_of_other_terms(self):
+        with self.open() as replica:
+            old = replica.submit("a", timeout=LONG).term
+        replica = self.open(client_listen=ANY_PORT)
+        term = replica.submit("b", timeout=LONG).term
+        self.assertRaises(keel.WrongTermError, replica.submit, "?", expected_term=old)
+        self.assertIsInstance(replica.submit_all(["?"], expected_term=old)[0], keel.WrongTermError)
+        self.assertRaises(keel.UnsupportedError, self.client_of(replica).submit, "?", expected_term=term)
+
+        async def both():
+            calls = [replica.submit_async(text, timeout=LONG, expected_term=each)
+                     for text, each in (("c", term), ("?", old), ("d", None))]
+            return await asyncio.gather(*calls, return_exceptions=True)
+        _, refused, last = asyncio.run(both())
+        self.assertIsInstance(refused, keel.WrongTermError)
+        self.assertEqual(last.text, "abcd")
+
+    def test_take_snapshot_saves_what_was_applied(self):
+        replica = self.open()
+        index = replica.submit("a", timeout=LONG).index
+        self.assertGreaterEqual(replica.take_snapshot(timeout=LONG), index)
+        self.assertGreaterEqual(replica.status().snapshot, index)
+
     def test__user__password_file(self):
         replica = self.open(client_listen=ANY_PORT)
         replica.change_user("root", role="admin", password="another long password", timeout=LONG)
@@ -259,8 +316,8 @@ class Effects(Sole):
         settings = replica.status().settings
         self.assertEqual((settings["write_stall_timeout"], settings["pre_vote"]), ("7500ms", "no"))
         first, second = replica.open_session(timeout=LONG), replica.open_session(timeout=LONG)
-        self.assertRaises(keel.SessionExpiredError, first.submit, "a", timeout=LONG)
-        self.assertEqual(second.submit("b", timeout=LONG).text, "b")
+        indexes = [session.submit("a", timeout=LONG).index for session in (first, second, first)]
+        self.assertGreaterEqual(indexes[2], indexes[1] + 3, "the first session has expired, and is opened again")
 
     def test__recipes(self):
         self.assertRaises(TypeError, keel.Replica, **self.options, recipes=False)

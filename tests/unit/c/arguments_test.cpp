@@ -38,11 +38,12 @@ TEST(CArguments, NullsAreInvalid) {
 }
 
 TEST(CArguments, EveryErrorCodeHasANumber) {
-  constexpr int last = KEEL_DENIED + 2;  // the errors of ranges have names, but no constants
+  constexpr int last = KEEL_REPLY_LOST;
   EXPECT_EQ(to_string(static_cast<keel::ErrorCode>(last)), to_string(static_cast<keel::ErrorCode>(255)))
       << "add the new code to keel.h, keel_code_name and the Python package";
   EXPECT_STREQ(keel_code_name(0), "unknown");
-  EXPECT_STREQ(keel_code_name(last), "rejected");
+  EXPECT_STREQ(keel_code_name(last - 1), "rejected");  // the errors of ranges have names, but no constants
+  EXPECT_STREQ(keel_code_name(last), "reply_lost");
   EXPECT_STREQ(keel_code_name(last + 1), "unknown");
 }
 
@@ -110,7 +111,7 @@ TEST(CArguments, StructsOfOlderAndNewerProgramsWork) {
   struct {
     keel_call_options known;
     std::int64_t added;
-  } newer{{sizeof newer, timeout, 0, 0}, 0};
+  } newer{{sizeof newer, timeout, 0, 0, 0}, 0};
   EXPECT_EQ(read(&newer), 0);
   newer.added = 1;
   EXPECT_EQ(read(&newer), KEEL_UNSUPPORTED);

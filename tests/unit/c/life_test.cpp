@@ -133,7 +133,7 @@ TEST(CCallbackThread, AStuckCallbackStopsNoCommitAndBoundsTheCalls) {
   std::promise<void> go_on;
   replica.submit("a", patient, [stuck = go_on.get_future().share()](Result<Answer>) { stuck.wait(); });
   EXPECT_EQ(replica.submit("b", patient)->reply, "ab");
-  const keel_call_options local{sizeof local, patient.timeout.count(), 0, KEEL_READ_LOCAL};
+  const keel_call_options local{sizeof local, patient.timeout.count(), 0, KEEL_READ_LOCAL, 0};
   const keel_query nothing = [](void*, std::uint64_t, std::int64_t, keel_buffer*) { return 0; };
   const keel_done ignore = [](void*, const keel_error*, const keel_result*) {};
   int code = 0;

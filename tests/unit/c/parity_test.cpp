@@ -107,7 +107,7 @@ TEST_F(CFunctions, ARunOnALentThreadAnswersIntoAQueue) {
   ASSERT_EQ(code_of(keel_queue_descriptor(queue.get(), &readable.fd)), 0);
   EXPECT_EQ(keel_queue_take(queue.get(), 0), nullptr);
   const std::uint64_t sizes[] = {1, 0, 2};
-  const keel_submission commands{sizeof commands, "abc", sizes, 3, 7, patient.timeout.count()};
+  const keel_submission commands{sizeof commands, "abc", sizes, 3, 7, patient.timeout.count(), 0};
   EXPECT_EQ(code_of(keel_replica_submit_to(replica->get(), nullptr, &commands)), KEEL_INVALID);
   ASSERT_EQ(code_of(keel_replica_submit_to(replica->get(), queue.get(), &commands)), 0);
   std::map<std::uint64_t, std::string> replies;

@@ -216,5 +216,29 @@ TEST(Reference, ListsEveryCmakeOption) {
               names_of(documented("docs/reference/building.md", "CMake options")), "building.md");
 }
 
+// The fields of a struct, from the code of its header.
+std::set<std::string> fields_of(const std::string& code, const std::string& begin, const std::string& end) {
+  static const std::regex field(R"((\w+)(?: = [^;]*)?;)");
+  const std::size_t first = code.find(begin);
+  const auto found = matches(code.substr(first, code.find(end, first) - first), field);
+  return {found.begin(), found.end()};
+}
+
+TEST(Reference, EachOptionOfAReplicaIsInCOrInTheListOfWhatCLacks) {
+  const Table other_names{
+      {"admin", "admin_listen"}, {"clients", "client_listen"}, {"tls", "tls_directory"}, {"tune", "tuning"}};
+  const auto in_c =
+      fields_of(code_of("include/keel/keel.h"), "struct keel_replica_options {", "} keel_replica_options");
+  const auto options = fields_of(code_of("include/keel/replica/options.hpp"), "struct ReplicaOptions {", "\n};");
+  const std::string page = text_of("docs/reference/c.md");
+  const std::size_t heading = page.find("## What C lacks");
+  const std::string lacking = page.substr(heading, page.find("\n## ", heading) - heading);
+  EXPECT_TRUE(options.contains("cluster") && options.contains("query_threads"));
+  for (const std::string& option : options) {
+    const std::string name = other_names.contains(option) ? other_names.at(option) : option;
+    EXPECT_NE(in_c.contains(name) || in_c.contains(name + "_ms"), lacking.contains("`" + option + "`")) << option;
+  }
+}
+
 }  // namespace
 }  // namespace keel::test::manual
