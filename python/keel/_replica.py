@@ -145,7 +145,9 @@ class Replica(Owner):
         sessions: allows `open_session` and clients with `exactly_once`. Set it from the beginning, on every replica.
         exactly_once: this replica's commands are applied once, and in the order of their submission. Needs `sessions`.
         member_data: at most 255 bytes that all members find in `Member.data`, such as where this one serves its users.
+            None or an empty text keeps what is recorded.
         query_threads: runs up to this many queries at once, which helps if they release the GIL. They must not write.
+            At most 256, and not with a SqliteStore.
         first_members: the members at the very first start, for an empty directory if they have changed since.
         min_election_voters (a majority of the first members): a floor under the number of voters, fixed at founding.
         join_through: admin ports of a running cluster, which this replica joins. `members` need only have itself.

@@ -56,7 +56,8 @@ class Submitter(Closing):
         """Replicates a command, and waits for its reply: 10 s by default, the wait for a leader included.
 
         After an Error, its `outcome` says whether the command may still be applied. After Ctrl-C it may. With
-        `expected_term`, such as `Status.term`, it raises WrongTermError in any other term. A client refuses that.
+        an `expected_term` above 0, such as `Status.term`, it raises WrongTermError in any other term. A client
+        refuses that option.
         """
         if uses_gevent():  # a queue would block all greenlets
             return wait(self._submit, command, timeout, expected_term)

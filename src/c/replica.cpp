@@ -38,6 +38,8 @@ ReplicaOwner::ReplicaOwner(const keel_replica_options& given, const keel_machine
   if (machine != nullptr || given.recipes == 0) machine_.emplace(machine, lent, given.versions_on);
   if (given.recipes != 0 && !text_or_empty(given.sqlite_file).empty())
     refuse(ErrorCode::invalid, "`recipes` keep their state in memory, and do not work with `sqlite_file`");
+  if (given.query_threads != 0 && !text_or_empty(given.sqlite_file).empty())
+    refuse(ErrorCode::invalid, "`query_threads` does not work with `sqlite_file`: leave it out");
   if (machine_ && options.release.empty()) options.release = machine_->release();
   if (machine_) store_ = make_store(given, *machine_, lent);
   if (store_) options.make_log = store_->log();

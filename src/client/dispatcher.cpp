@@ -211,7 +211,10 @@ void Dispatcher::expire(std::uint64_t id) {
                               "timed out unsent: " + router_.address(*server) + " was busy with earlier calls"));
   }
   const ErrorCode code = is_unknown(last_failure_) ? ErrorCode::no_leader : last_failure_.code;
-  finish(found, fail(code, "timed out; last error: " + last_failure_.message));
+  const bool is_of_another = is_unknown(last_failure_) && call.ticket != 0 && !call.is_uncertain;
+  finish(found, fail(code, (is_of_another ? "timed out and not applied; the error of another call was: "
+                                          : "timed out; last error: ") +
+                               last_failure_.message));
 }
 
 void Dispatcher::fail_all(const Error& why) {

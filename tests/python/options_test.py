@@ -244,6 +244,8 @@ class Effects(Sole):
 
     def test__query_threads(self):
         self.assertRaisesRegex(keel.InvalidError, "query_threads", self.open, query_threads=1000)
+        store = type("Store", (keel.SqliteStore,), {"execute": Text.execute})()
+        self.assertRaisesRegex(keel.InvalidError, "query_threads", self.open, store, query_threads=2)
         replica = self.open(query_threads=2)
         replica.submit("a", timeout=LONG)
         both = threading.Barrier(2, timeout=LONG)

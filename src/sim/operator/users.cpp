@@ -124,7 +124,8 @@ Completion<Applied> Users::recorded(Ledger& ledger, bool in_session, Completion<
 // A short timeout leaves a gap in the session. Further commands follow at once, or while a failover is under way.
 void Users::submit(User& user, Server& server, std::uint64_t more, const std::shared_ptr<std::size_t>& unanswered) {
   const auto end = [this, &user, unanswered](std::size_t count) {
-    if ((*unanswered -= count) == 0) continue_soon(user);
+    *unanswered -= count;
+    if (*unanswered == 0) continue_soon(user);
   };
   std::string command = next_command();
   site_.journal().note_call(user.computer == nullptr ? server.id() : nobody, commands_, "submits",
