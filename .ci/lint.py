@@ -198,7 +198,7 @@ def main(paths: list[str]) -> int:
     files = [file for file in named if file not in exempt]
     covered = [file for file in listed_files([]) if file not in exempt]
     compiled = [file for file in files if file.suffix in SOURCES | HEADERS]
-    if not paths and os.environ.get("KEEL_LINT_TURN") in map(str, range(TURNS)):
+    if not paths and os.environ.get("KEEL_LINT_TURN", "") in map(str, range(TURNS)):
         compiled = files_of_turn(compiled, int(os.environ["KEEL_LINT_TURN"]))
     checks = tidy_checks(compiled, covered)
     checks += c_checks(files) + script_checks(files)
