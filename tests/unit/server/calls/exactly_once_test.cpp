@@ -310,6 +310,17 @@ TEST_F(ExactlyOnceOnFullDisks, OnlyACommandThatFreesSpacePassesALargeOne) {
   EXPECT_EQ(end(large), "overloaded");
 }
 
+TEST_F(ExactlyOnceOnFullDisks, ACommandThatStartsDuringTheCloseStaysBehindThoseThatWait) {
+  found_on_small_disks(1);
+  ASSERT_EQ(submit(leader(), "a"), "a");
+  leave_free(11U << 20);
+  begin(leader(), std::string(4U << 20, 'x'), {.timeout = 50s});
+  run_for(10ms);
+  const Outcome small = begin(leader(), "b", {.timeout = 1s});
+  leader().calls().close();
+  EXPECT_EQ(end(small), "overloaded");
+}
+
 TEST_F(ExactlyOnceOnFullDisks, ACommandWithoutASessionEndsThoseThatItPasses) {
   found_on_small_disks(1);
   fill_disks();

@@ -93,7 +93,7 @@ TEST_F(CallersOrder, HoldsWhenCommandsTimeOutAndSessionsExpire) {
   EXPECT_GT(check_order(), 0);
 }
 
-TEST_F(CallersOrder, AnEarlyCommandGetsNoEntry) {
+TEST_F(CallersOrder, ARefusedCommandBlocksNoLaterOneAndCostsNoEntry) {
   found([](ReplicaSettings& settings) { settings.node.raft.max_entry_bytes = 1000; });
   const Server& server = follower();
   ASSERT_EQ(submit(server, "a"), "a");
@@ -108,18 +108,21 @@ TEST_F(CallersOrder, AnEarlyCommandGetsNoEntry) {
   EXPECT_EQ(server.node().raft().commit(), before + 2);
 }
 
-TEST_F(CallersOrder, ACommandThatStartsDuringTheCloseJoinsTheSameSession) {
-  found([](ReplicaSettings&) {});
-  Server& server = follower();
-  ASSERT_EQ(submit(server, "a"), "a");
-  set_isolated(server, true);
-  const Outcome first = begin(server, "b");
-  run_for(10ms);
-  heal();
-  const Outcome second = begin(server, "c");
-  server.calls().close();
-  EXPECT_EQ(end(first), "ab");
-  EXPECT_EQ(end(second), "abc");
+// After one large command the leader has room for a small one, but not for the second large one.
+TEST_F(CallersOrder, ASmallCommandDoesNotPassOneThatABusyLeaderHasRefused) {
+  const std::string large(4000, 'x');
+  found([&](ReplicaSettings& settings) {
+    settings.node.raft.max_entry_bytes = large.size();
+    settings.node.raft.max_uncommitted_bytes = large.size() + (large.size() / 2);
+  });
+  std::string expected;
+  for (const Server* const server : {&leader(), &follower()}) {
+    ASSERT_EQ(submit(*server, "a"), expected += "a");
+    begin(*server, large);
+    begin(*server, large);
+    expected += large + large + "b";
+    EXPECT_TRUE(submit(*server, "b") == expected);
+  }
 }
 
 TEST_F(CallersOrder, ASessionThatACallerHasOpenedIsRenewed) {
