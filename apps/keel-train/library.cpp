@@ -95,7 +95,6 @@ void train_replicas(const std::filesystem::path& folder, std::chrono::millisecon
          .directory = folder / std::to_string(id),
          .clients = {.listen = "127.0.0.1:0", .answer = [&](std::string_view) { return machine.value.substr(0, 99); }},
          .log_levels = keel::LogLevel::error,
-         .sessions = has_sessions ? std::optional(keel::SessionLimits()) : std::nullopt,
          .exactly_once = has_sessions},
         machine));
   };
@@ -149,7 +148,7 @@ void train_hosts(const std::filesystem::path& folder, std::chrono::milliseconds 
     group.read<Register>([](const Register&) { return 0; }, read_options(call), ending<int>(std::move(done)));
   };
   run_mixed_load("groups", call_locally, duration * 2);
-  keel::Client client = client_of(hosts, false);
+  keel::Client client = client_of(hosts, true);
   run_mixed_load(
       "groups, through a Client",
       [&](const Call& call, Done done) { call_remotely(client.group(place_of(call) + 1), call, std::move(done)); },

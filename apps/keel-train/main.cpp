@@ -17,8 +17,8 @@ int main(int argc, char** argv) {
   const std::filesystem::path folder = argv[1];
   try {
     if (!std::filesystem::create_directory(folder)) throw std::runtime_error(folder.string() + " exists already");
-    train::train_replicas(folder / "replicas", duration * 2, false);
-    train::train_replicas(folder / "sessions", duration / 2, true);
+    train::train_replicas(folder / "replicas", duration * 2, true);
+    train::train_replicas(folder / "plain", duration / 2, false);
     train::train_hosts(folder / "hosts", duration);
     if (argc == 4) train::train_keelkv(folder / "keelkv", duration, argv[3]);
     std::filesystem::remove_all(folder);  // after a failure, the logs in it are needed

@@ -19,6 +19,7 @@ struct LevelGain {
 constexpr std::array level_gains{
     LevelGain{5, "if your program keeps files outside the log, a member without its gate does not start"},
     LevelGain{5, "members keep empty first members from bootstrapping a second cluster"},
+    LevelGain{5, "a cluster that has no sessions gets them, and then applies each command once and in order"},
     LevelGain{5, "large or differing replies end no session, and repeat no command"},
 };
 static_assert(level_gains.back().level == keel::newest_format, "say what the new format level brings");

@@ -26,7 +26,6 @@ struct RestoreOptions {
   NodeTlsFlags tls;
   AdminFlags admin;
   keel::ClusterRestoreOptions of_hosts;
-  bool adds_sessions = false;
 };
 
 Result<keel::ReplicaOptions> replica_options(const RestoreOptions& options) {
@@ -43,7 +42,6 @@ Result<keel::ReplicaOptions> replica_options(const RestoreOptions& options) {
   made.cluster = settings.name;
   made.id = settings.id.value();
   made.directory = options.directory;
-  if (options.adds_sessions) made.sessions.emplace();
   for (const keel::Member& member : settings.cluster)
     made.members[member.id.value()] = member.address;
   return made;
@@ -66,7 +64,6 @@ int restore(const RestoreOptions& options) {
   say_line(fmt::format("{}: node {} of the new cluster \"{}\", with the data of \"{}\" up to entry {}, {}",
                        options.directory, replica->id, replica->cluster, info.base.genesis->cluster_name,
                        info.base.position.index.value(), size_text(info.bytes)));
-  if (options.adds_sessions) say_line("the new cluster has sessions: start every node with the option `sessions`");
   explain_fencing(options.fencing);
   explain_access(info.base.configuration->access);
   warn_if_revoked(options.tls, *replica, *info.base.configuration);
@@ -81,8 +78,8 @@ Result<void> check_restore_form(const CLI::App& command, bool is_for_node) {
     if (is_given(flag) == is_for_node) continue;
     return keel::fail(keel::ErrorCode::invalid, is_for_node ? flag + " is required" : "DIR is required with " + flag);
   }
-  for (const char* const flag : is_for_node ? std::vector{"--missing", "--skip-damaged", "--timeout"}
-                                            : std::vector{"--tls-mode", "--add-sessions"}) {
+  for (const char* const flag :
+       is_for_node ? std::vector{"--missing", "--skip-damaged", "--timeout"} : std::vector{"--tls-mode"}) {
     if (!is_given(flag)) continue;
     return keel::fail(keel::ErrorCode::invalid,
                       fmt::format("{} has no effect {} DIR: leave it out", flag, is_for_node ? "with" : "without"));
@@ -129,8 +126,6 @@ void add_restore_command(CLI::App& app, Chosen& chosen) {
   command->remove_option(command->get_option("--tls-dir"));
   if (const char* const preset = std::getenv("KEELCTL_TLS_DIR")) options->admin.tls_directory = preset;
   add_node_tls_flags(*command, options->tls);
-  command->add_flag("--add-sessions", options->adds_sessions,
-                    "Add an empty table of sessions, for a program that now uses sessions");
   command->add_flag("--missing", options->of_hosts.only_missing,
                     "For hosts that have lost only some groups: restore just the keys that no range has");
   command->add_flag("--skip-damaged", options->of_hosts.skips_damaged,

@@ -89,8 +89,7 @@ int serve(std::uint64_t id, const std::string& directory, const std::string& arc
                                       .id = id,
                                       .members = {{1, "127.0.0.1:7601"}, {2, "127.0.0.1:7602"}, {3, "127.0.0.1:7603"}},
                                       .directory = directory,
-                                      .clients = {.listen = "127.0.0.1:" + std::to_string(7610 + id)},
-                                      .sessions = keel::SessionLimits()},  // so that a publisher can repeat a message
+                                      .clients = {.listen = "127.0.0.1:" + std::to_string(7610 + id)}},
                                      broker);
   if (!replica) return report(replica.error());
   const auto exporter = replica->while_leading([&](const std::stop_token& stop, const keel::Leadership& lead) {
@@ -125,8 +124,8 @@ int main(int argc, char** argv) {
   const std::vector<std::string> words(argv + 1, argv + argc);
   const std::string mode = words.empty() ? "" : words[0];
   if (mode == "serve" && words.size() == 4) return serve(number_in(words[1]), words[2], words[3]);
-  auto client = keel::Client::open(
-      {.servers = {"127.0.0.1:7611", "127.0.0.1:7612", "127.0.0.1:7613"}, .cluster = "broker", .exactly_once = true});
+  auto client =
+      keel::Client::open({.servers = {"127.0.0.1:7611", "127.0.0.1:7612", "127.0.0.1:7613"}, .cluster = "broker"});
   if (!client) return report(client.error());
   if (mode == "publish") return publish(*client);
   if (mode == "consume") return consume(*client, keel::Index(words.size() > 1 ? number_in(words[1]) : 1));

@@ -3,8 +3,8 @@
 #include <keel/client.hpp>
 
 int main() {
-  auto client = keel::Client::open(
-      {.servers = {"127.0.0.1:7211", "127.0.0.1:7212", "127.0.0.1:7213"}, .cluster = "shop", .exactly_once = true});
+  auto client =
+      keel::Client::open({.servers = {"127.0.0.1:7211", "127.0.0.1:7212", "127.0.0.1:7213"}, .cluster = "shop"});
   if (!client) {
     std::cerr << client.error().message << "\n";
     return 1;

@@ -43,8 +43,7 @@ int main(int, char** argv) {
        .members = {{1, "127.0.0.1:7201"}, {2, "127.0.0.1:7202"}, {3, "127.0.0.1:7203"}},
        .directory = argv[2],
        .clients = {.listen = "127.0.0.1:" + std::to_string(7210 + id),
-                   .answer = [&](std::string_view item) { return std::to_string(stock.count(std::string(item))); }},
-       .sessions = keel::SessionLimits()},  // for clients with `exactly_once`
+                   .answer = [&](std::string_view item) { return std::to_string(stock.count(std::string(item))); }}},
       stock);
   if (!replica) {
     std::cerr << replica.error().message << "\n";

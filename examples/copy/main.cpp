@@ -123,14 +123,12 @@ int main(int argc, char** argv) {
   }
   keel::HostOptions options{.cluster = "copy", .id = 1, .hosts = {{1, "127.0.0.1:26761"}}, .directory = argv[1]};
   options.clients.listen = "127.0.0.1:26762";
-  options.sessions = keel::SessionLimits();
   options.ranges = keel::RangeOptions{.database = keel::rocksdb_ranges(), .execute = execute, .answer = list_pairs};
   options.ranges->split_bytes = 16 << 10;  // these two are tiny, so that the program ends soon
   options.ranges->merge_after = 500ms;
   keel::Host host = keel::Host::open(options).value();
   host.create_group({.id = 1, .voters = {1}, .range = keel::KeyRange()}).get().value();
-  keel::Client client =
-      keel::Client::open({.servers = {options.clients.listen}, .cluster = "copy", .exactly_once = true}).value();
+  keel::Client client = keel::Client::open({.servers = {options.clients.listen}, .cluster = "copy"}).value();
 
   Copy copy;
   check(client, copy, "at first");

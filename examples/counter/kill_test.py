@@ -16,7 +16,7 @@ def add(counter, amount):
 
 def add_on_each(counters, total):
     for counter in counters.values():
-        # A command that meets an election can end with an unknown outcome. Adding 0 is safe to repeat.
+        # A command can time out during an election. Adding 0 is safe to repeat.
         assert any(add(counter, 0) == str(total) for _ in range(5))
         total += 10
         assert add(counter, 10) == str(total)

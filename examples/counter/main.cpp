@@ -17,8 +17,6 @@ int main(int argc, char** argv) {
   }
   keel::ReplicaOptions options{.cluster = "counter", .id = std::stoull(argv[1]), .directory = argv[2]};
   options.members = {{1, "127.0.0.1:7471"}, {2, "127.0.0.1:7472"}, {3, "127.0.0.1:7473"}};
-  options.sessions = keel::SessionLimits();
-  options.exactly_once = true;  // a command that is repeated after a failover is still executed once
   keel::TypedMachine<CounterApi, Counter> counter;
   auto replica = keel::Replica::open(options, counter);
   if (!replica) {

@@ -35,12 +35,10 @@ void use_rocksdb(const std::filesystem::path& directory) {
 
 void count_in_a_file(const std::filesystem::path& directory, bool takes_snapshot) {
   keel::ReplicaOptions options{.cluster = "file", .id = 1, .members = {{1, "127.0.0.1:26752"}}, .directory = directory};
-  options.sessions = keel::SessionLimits();
   FileCounter counter(directory / "counter");
   std::cout << "the file counts " << counter.count() << "\n";
   keel::Replica replica = keel::Replica::open(options, counter).value();
-  keel::Replica::Session session = replica.open_session().get().value();
-  std::cout << "reply: " << session.submit("count").get().value().reply << "\n";
+  std::cout << "reply: " << replica.submit("count").get().value().reply << "\n";
   if (takes_snapshot) replica.backup(directory.string() + ".backup").get().value();
 }
 

@@ -88,7 +88,7 @@ void use_a_session(keel::Replica& replica) {
 }
 
 void use_a_client(const std::string& address) {
-  auto client = keel::Client::open({.servers = {address}, .cluster = "bank", .exactly_once = true}).value();
+  auto client = keel::Client::open({.servers = {address}, .cluster = "bank"}).value();
   const auto bank = keel::typed<BankApi>(client);
   std::cout << "the client deposited: " << bank.submit(Deposit{"ann", 1}).get().value() << "\n";
   std::cout << "the client read: " << bank.read(Balance{"ann"}).get().value() << "\n";
@@ -108,8 +108,6 @@ void operate(keel::Replica& replica) {
 
 void run_bank(const std::filesystem::path& directory) {
   keel::ReplicaOptions options{.cluster = "bank", .id = 1, .members = {{1, "127.0.0.1:26741"}}, .directory = directory};
-  options.sessions = keel::SessionLimits();
-  options.exactly_once = true;
   options.member_data = "http://127.0.0.1:8080";
   options.query_threads = 4;
   BankMachine machine;

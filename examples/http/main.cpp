@@ -19,7 +19,6 @@ keel::ReplicaOptions options_of(std::uint64_t id, const std::string& directory) 
   options.members = {{1, "127.0.0.1:26701"}, {2, "127.0.0.1:26702"}, {3, "127.0.0.1:26703"}};
   options.admin.listen = "127.0.0.1:" + std::to_string(26710 + id);
   options.join_through = {"127.0.0.1:26711", "127.0.0.1:26712", "127.0.0.1:26713"};
-  options.sessions = keel::SessionLimits();
   options.tune = [](keel::ReplicaSettings& settings) { settings.log.max_log_bytes = 4ULL << 30; };
   return options;
 }

@@ -1,4 +1,4 @@
-"""reminders.py ADDRESS DIRECTORY TEXT...: asyncio, a session, timers, a consumer, and a task on the leader."""
+"""reminders.py ADDRESS DIRECTORY TEXT...: asyncio, timers, a consumer, and a task on the leader."""
 import asyncio
 import sys
 
@@ -29,11 +29,10 @@ def announce(leadership: keel.Leadership) -> None:
 
 
 async def main(address: str, directory: str, *texts: str) -> None:
-    async with keel.Replica(Reminders(), cluster="reminders", id=1, members={1: address}, directory=directory,
-                            sessions=True) as replica:
+    async with keel.Replica(Reminders(), cluster="reminders", id=1, members={1: address},
+                            directory=directory) as replica:
         replica.while_leading(announce)
-        session = await replica.open_session_async(timeout=60)
-        applied = await asyncio.gather(*(session.submit_async(text, timeout=60) for text in texts))
+        applied = await asyncio.gather(*(replica.submit_async(text, timeout=60) for text in texts))
         for refusal in (each.text for each in applied if each.text != "ok"):
             print(refusal, file=sys.stderr)
         waiting = {str(each.index).encode() for each in applied if each.text == "ok"}

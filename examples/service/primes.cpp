@@ -26,7 +26,8 @@ class Primes : public keel::StateMachine {
  public:
   explicit Primes(boost::asio::io_context& loop) : loop_(loop) {}
 
-  keel::Index applied() override { return keel::Index(0); }  // the state is in memory
+  keel::Index applied() override { return keel::Index(0); }
+  bool state_is_in_memory() const override { return true; }
 
   void apply(std::span<keel::Command> commands, keel::Index, keel::Completion<keel::Replies> done) override {
     std::vector<std::string> limits;  // copied, because the replica may be closed while the worker runs

@@ -33,7 +33,6 @@ keel::Result<keel::Host> open_host(std::uint64_t id, const std::string& director
                             .id = id,
                             .hosts = {{1, "127.0.0.1:7701"}, {2, "127.0.0.1:7702"}, {3, "127.0.0.1:7703"}},
                             .directory = directory,
-                            .sessions = keel::SessionLimits(),
                             .admin = {.listen = address(7710 + id)},
                             .clients = {.listen = address(7720 + id)}};
   options.ranges = keel::RangeOptions{.database = keel::rocksdb_ranges(),
@@ -76,7 +75,7 @@ keel::Result<std::string> call(keel::Client& client, const std::string& line) {
 }
 
 int run_client() {
-  keel::ClientOptions options{.servers = {}, .cluster = "shards", .exactly_once = true};
+  keel::ClientOptions options{.servers = {}, .cluster = "shards"};
   for (std::uint64_t id = 1; id <= 9; ++id)
     options.servers.push_back(address(7720 + id));
   auto client = keel::Client::open(options);

@@ -107,7 +107,9 @@ int main(int, char** argv) {  // journal ID DIRECTORY
                                 .members = all,
                                 .directory = argv[2],
                                 // Often, to show it: the default is 64 MiB.
-                                .tune = [](ReplicaSettings& settings) { settings.node.snapshot_log_bytes = 10'000; }},
+                                .tune = [](ReplicaSettings& settings) { settings.node.snapshot_log_bytes = 10'000; },
+                                // Only a DurableMachine can store Keel's sessions with its files.
+                                .exactly_once = false},
                                journal);
   if (!replica) return std::cerr << replica.error().message << "\n", 1;
   for (std::string line; std::getline(std::cin, line);) {  // adds the line and prints its number

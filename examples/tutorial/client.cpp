@@ -10,7 +10,7 @@ int main(int argc, char** argv) {
     std::cerr << "usage: lock_client CLUSTER HOST...\n";
     return 2;
   }
-  keel::ClientOptions options{.cluster = argv[1], .token_file = "secret", .exactly_once = true};
+  keel::ClientOptions options{.cluster = argv[1], .token_file = "secret"};
   for (int i = 2; i < argc; ++i)
     options.servers.push_back(std::string(argv[i]) + ":7302");
   auto client = keel::Client::open(options);

@@ -29,7 +29,6 @@ int main(int argc, char** argv) {
   sigaddset(&stop, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &stop, nullptr);
 
-  options.sessions = keel::SessionLimits();
   const auto replica = keel::Replica::open(options, locks);
   if (!replica) {
     std::cerr << replica.error().message << "\n";

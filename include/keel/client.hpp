@@ -32,10 +32,10 @@ struct ClientOptions {
   std::string cluster = {};
   // A file with the token that the replicas require of clients on other machines.
   std::string token_file = {};
-  // Commands belong to a session, which the client opens and renews. So each of them is applied once, even if it is
-  // repeated after its outcome was unknown, and in the order of submission; on hosts, that order holds within each group.
-  // Requires ReplicaOptions::sessions on every replica.
-  bool exactly_once = false;
+  // Each command is applied once, and in the order of submission; on hosts, that order holds within each group. For
+  // that, the client opens and renews a session, and repeats a command until its timeout. False gives neither order nor
+  // repetition, and so does a cluster without sessions: see ReplicaOptions::exactly_once.
+  bool exactly_once = true;
   // Receives a line for each connection that is lost or refused, and for each server that stops answering. Called on
   // the client's thread.
   std::function<void(std::string_view line)> log = {};

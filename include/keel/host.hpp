@@ -104,7 +104,7 @@ class Group {
     explicit Session(std::shared_ptr<OpenSession> session) : session_(std::move(session)) {}
     std::shared_ptr<OpenSession> session_;
   };
-  // Needs HostOptions::sessions.
+  // As Replica::open_session.
   [[nodiscard]] std::future<Result<Session>> open_session(CallOptions options = {}) const;
 
   // The consumer ends with `stopping` when this replica is removed or moved away. One from Client::group follows the

@@ -348,7 +348,7 @@ enum keel_log_level {
 // Gets one line of the log. `subject` is a word such as "election".
 typedef void (*keel_log)(void* user, int level, const char* subject, const char* text);
 
-// Turns off a time whose 0 means its default.
+// Turns off a time or another option whose 0 means its default.
 enum keel_time { KEEL_NONE = -1 };
 
 // What `keel_replica_open` needs. `cluster`, `id`, `members` and `directory` are required.
@@ -370,7 +370,7 @@ typedef struct keel_replica_options {
   const char* listen;  // for the other members, if not at this member's own address
 
   int start;     // a keel_start
-  int sessions;  // 1: the cluster has sessions. Use it from the cluster's beginning, on every replica
+  int sessions;  // 1 in a cluster that release 0.6 has run with it, until format level 5. Otherwise it is not needed
   // 1: the machine and the queries run on a thread of their own, so that a slow one causes no election. 0: on the
   // replica's thread.
   int machine_thread;
@@ -453,8 +453,8 @@ typedef struct keel_replica_options {
   // `keelctl accept-release`.
   int64_t hold_differing_release;
   int64_t reserved;  // ignored
-  // 1: this replica's commands belong to a session, which it opens and renews. They are applied once, and in the order of
-  // their submission. Needs `sessions`.
+  // 0 or 1: this replica's commands are applied once, and in the order of their submission. KEEL_NONE: they have neither
+  // order nor repetition.
   int64_t exactly_once;
   // A text of at most 255 bytes that all members find in keel_member_status::data, such as the address at which this
   // one serves your users. NULL: what is recorded stays.
@@ -528,7 +528,7 @@ typedef struct keel_session keel_session;
 // Gets either an error, or a session that is yours to free.
 typedef void (*keel_session_done)(void* user, const keel_error* error, keel_session* session);
 
-// Needs no leader. Errors: KEEL_STOPPING; KEEL_UNSUPPORTED without keel_replica_options::sessions. Blocks.
+// Needs no leader. Errors: KEEL_STOPPING; KEEL_UNSUPPORTED in a cluster that has no sessions yet. Blocks.
 keel_error* keel_session_open(keel_replica* replica, const keel_call_options* options, keel_session** session);
 keel_error* keel_session_open_async(keel_replica* replica, const keel_call_options* options, keel_session_done done,
                                     void* user);
@@ -746,7 +746,7 @@ typedef struct keel_client_options {
   const char* tls_directory;
   const char* user_name;  // signs in with the password in `password_file`, or with this user's certificate
   const char* password_file;
-  int exactly_once;  // 1: commands are applied once, and in order. The cluster must have `sessions`
+  int exactly_once;  // as for a replica
   // These four as for a replica. `log` gets a warning for each connection that is lost or refused; NULL: nobody does.
   int callback_thread;
   keel_log log;

@@ -302,14 +302,14 @@ struct ReplicaOptions {
   Duration max_machine_stall{};                          // or Duration(KEEL_NONE)
   std::uint64_t min_election_voters = 0;
   std::string own_address = {};
-  bool exactly_once = false;
+  bool exactly_once = true;
 };
 
 // The fields of keel_client_options.
 struct ClientOptions {
   std::vector<std::string> servers;
   std::string cluster;
-  bool exactly_once = false;
+  bool exactly_once = true;
   std::string token_file = {};
   std::string tls_directory = {};
   std::string user = {};
@@ -570,7 +570,7 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
     all.directory = given.directory.c_str();
     all.start = given.start;
     all.sessions = given.sessions ? 1 : 0;
-    all.exactly_once = given.exactly_once ? 1 : 0;
+    all.exactly_once = given.exactly_once ? 1 : KEEL_NONE;
     all.machine_thread = given.machine_thread ? 1 : 0;
     all.join_through = join_through.data();
     all.join_through_count = join_through.size();
@@ -597,7 +597,7 @@ class Client : public Submitter<keel_client, keel_client_free, keel_client_submi
     all.cluster = options.cluster.c_str();
     all.servers = servers.data();
     all.server_count = servers.size();
-    all.exactly_once = options.exactly_once ? 1 : 0;
+    all.exactly_once = options.exactly_once ? 1 : KEEL_NONE;
     all.token_file = options.token_file.c_str();
     all.tls_directory = options.tls_directory.c_str();
     all.user_name = options.user.c_str();

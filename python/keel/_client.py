@@ -23,14 +23,14 @@ def _as_path(file: File | None, name: str) -> bytes | None:
 class Client(Owner):
     """A connection to a cluster. It finds the leader, and repeats calls while that is safe.
 
-    `servers` are the `client_listen` of all replicas; none need run before the first call. With `exactly_once`,
-    commands belong to a session. `user` signs in with `password_file`, or with its certificate in `tls_directory`.
+    `servers` are the `client_listen` of all replicas; none need run before the first call. With `exactly_once`, a
+    command is applied once, in order. `user` signs in with `password_file`, or with its certificate in `tls_directory`.
 
     In the child of a fork, the first call opens a connection and a session for that process.
     """
     _kind = "client"
 
-    def __init__(self, servers: Iterable[str], *, cluster: str, exactly_once: bool = False,
+    def __init__(self, servers: Iterable[str], *, cluster: str, exactly_once: bool = True,
                  token_file: File | None = None, tls_directory: File | None = None, user: str | None = None,
                  password_file: File | None = None) -> None:
         """Does not block: it connects at the first call."""
@@ -38,7 +38,8 @@ class Client(Owner):
         self._is_closed = False
         self._options = dict(
             cluster=as_text(cluster, "cluster"), servers=addresses, server_count=len(addresses),
-            exactly_once=bool(exactly_once), token_file=_as_path(token_file, "token_file"),
+            exactly_once=1 if exactly_once else _abi.NONE,
+            token_file=_as_path(token_file, "token_file"),
             tls_directory=_as_path(tls_directory, "tls_directory"), user_name=as_text(user, "user"),
             password_file=_as_path(password_file, "password_file"), log=log)
         super().__init__(_THREADS, _abi.ClientOptions(**self._options))

@@ -133,7 +133,7 @@ class Replica(Owner):
                  metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None,
                  min_election_voters: int | None = None, closing_snapshot_time: float | None = None,
                  release: str | None = None, own_address: str | None = None,
-                 hold_differing_release: bool = False, exactly_once: bool = False, member_data: str | None = None,
+                 hold_differing_release: bool = False, exactly_once: bool = True, member_data: str | None = None,
                  query_threads: int | None = None) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
@@ -142,8 +142,8 @@ class Replica(Owner):
         cluster, id, members: the cluster's name, this member, and "host:port" by id, the same on every member.
         directory: for the log and the snapshots. It is created if necessary, and locked.
         start: while the directory is empty, "new_cluster" may only found a cluster, and "existing" may only join one.
-        sessions: allows `open_session` and clients with `exactly_once`. Set it from the beginning, on every replica.
-        exactly_once: this replica's commands are applied once, and in the order of their submission. Needs `sessions`.
+        sessions: only for a cluster that release 0.6 has run with it, until format level 5.
+        exactly_once: this replica's commands are applied once, and in the order of their submission.
         member_data: at most 255 bytes that all members find in `Member.data`, such as where this one serves its users.
             None or an empty text keeps what is recorded.
         query_threads: runs up to this many queries at once, which helps if they release the GIL. They must not write.
@@ -180,7 +180,7 @@ class Replica(Owner):
             **_required(cluster, id, members, directory),
             start=as_choice(start, Start, "start"),
             sessions=as_flag(sessions, "sessions"),
-            exactly_once=as_flag(exactly_once, "exactly_once"),
+            exactly_once=as_flag(exactly_once, "exactly_once") or _abi.NONE,
             member_data=as_text(member_data, "member_data"),
             query_threads=as_number(query_threads, "query_threads"),
             first_members=first, first_member_count=len(first),
@@ -282,7 +282,7 @@ class Replica(Owner):
         return await wait_async(lambda: self._read(query, call_options(timeout, level, max_age)))
 
     def open_session(self, *, timeout: float | None = None) -> Session:
-        """Needs `sessions=True` on every replica."""
+        """Opens an order of commands that is independent of the replica's own."""
         return wait(self._open_session, timeout)
 
     async def open_session_async(self, *, timeout: float | None = None) -> Session:

@@ -113,7 +113,7 @@ ReplicaOptions options_of(const keel_replica_options& given) {
   options.join_through = texts_of(given.join_through, given.join_through_count, "join_through");
   options.release = text_or_empty(given.release);
   options.hold_differing_release = given.hold_differing_release != 0;
-  options.exactly_once = given.exactly_once != 0;
+  options.exactly_once = given.exactly_once != KEEL_NONE;
   options.member_data = text_or_empty(given.member_data);
   options.listen = text_or_empty(given.listen);
   if (given.start != KEEL_START_JOIN_OR_FOUND) options.start = enum_of(given.start, Start::existing, "start");
@@ -152,7 +152,7 @@ ClientOptions options_of(const keel_client_options& given) {
   return {.servers = texts_of(given.servers, given.server_count, "servers"),
           .cluster = text_or_empty(given.cluster),
           .token_file = text_or_empty(given.token_file),
-          .exactly_once = given.exactly_once != 0,
+          .exactly_once = given.exactly_once != KEEL_NONE,
           .tls = {text_or_empty(given.tls_directory)},
           .user = text_or_empty(given.user_name),
           .password_file = text_or_empty(given.password_file)};

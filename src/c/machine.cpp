@@ -101,9 +101,6 @@ void Machine::note_end() const {
 }
 
 keel_command Machine::view_for_execute(const Command& command) {
-  if (command.kind == EntryKind::session)  // a keel_command has no kind, so this would look like a user's command
-    throw std::runtime_error(
-        "the cluster uses sessions, and this replica was opened without: set `sessions` on every replica");
   versions_.note_cluster_version(command.version);
   bytes_taken_ += command.bytes.size() + 1;
   keel_command view = command_of(command, command.time());

@@ -8,7 +8,6 @@
 #include "core/base/try.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "runtime/machine/catching.hpp"
-#include "runtime/port/snapshot_beginning.hpp"
 
 namespace keel::c {
 namespace {
@@ -40,37 +39,21 @@ class Saving {
   bool has_ended_ = false;
 };
 
-// One snapshot for `load_piece`. Its beginning is held back and looked at first, because a lenient machine would
-// mistake a table of sessions for its state.
+// One snapshot for `load_piece`.
 class Loading {
  public:
   explicit Loading(const keel_machine& machine) : machine_(machine) {}
 
+  // An empty piece is the end.
   Result<void> take(std::string_view piece) {
-    constexpr std::size_t held_back = 16u << 20;
-    if (offset_ > 0) return pass_on(piece);
-    beginning_ += piece;
-    return beginning_.size() < held_back ? Result<void>() : pass_on_beginning();
-  }
-  Result<void> end() {
-    if (!beginning_.empty()) KEEL_TRY(pass_on_beginning());
-    return pass_on("");
-  }
-
- private:
-  Result<void> pass_on_beginning() {
-    if (!begins_with_sessions(as_bytes(beginning_))) return pass_on(std::exchange(beginning_, {}));
-    return fail(ErrorCode::wrong_version, "the snapshot was saved with `sessions`: set that on every replica");
-  }
-  Result<void> pass_on(std::string_view piece) {
     return catching([&] {
       bytes_from("load", machine_.load_piece, machine_.user, offset_, piece.data(), piece.size());
       offset_ += piece.size();
     });
   }
 
+ private:
   const keel_machine& machine_;
-  std::string beginning_;
   std::uint64_t offset_ = 0;
 };
 
@@ -91,7 +74,9 @@ void load_in_pieces(const keel_machine& machine, std::unique_ptr<SnapshotSource>
   const auto loading = std::make_shared<Loading>(machine);
   read_snapshot(
       std::move(source), [loading](std::string_view piece) { return loading->take(piece); },
-      [loading, done = std::move(done)](Result<void> read) mutable { done(read ? loading->end() : std::move(read)); });
+      [loading, done = std::move(done)](Result<void> read) mutable {
+        done(read ? loading->take("") : std::move(read));
+      });
 }
 
 }  // namespace keel::c

@@ -50,8 +50,9 @@ ReplicaOwner::ReplicaOwner(const keel_replica_options& given, const keel_machine
                                .lent_thread = lent,
                                .query_threads = static_cast<std::size_t>(query_threads),
                                .has_due_task = [lent] { return lent->has_due_task(); }};
-  if (given.sessions != 0) wanted.sessions = Tuning(given).session_limits();
   layers_.emplace(own_machine(given), wanted);
+  options.sessions = Tuning(given).session_limits();
+  if (given.sessions != 0 && !options.sessions) options.sessions.emplace();
   options.clients.answer = answerer();
   options.admin.metrics = metrics_of(given, layers_->thread());
   if (given.log != nullptr) options.log = [this](const LogLine& line) { log(line.level, line.subject, line.text); };

@@ -105,7 +105,6 @@ void check_effect(const Knob& knob, const keel_replica_options& given) {
   std::string_view problem;
   if (knob.needs == Needs::log_files && has_sqlite) problem = "has no effect with `sqlite_file`";
   if (knob.needs == Needs::sqlite && !has_sqlite) problem = "needs `sqlite_file`";
-  if (knob.needs == Needs::sessions && given.sessions == 0) problem = "needs `sessions`";
   if (!problem.empty()) refuse(ErrorCode::invalid, fmt::format("{} in tuning {}", knob.name, problem));
 }
 
@@ -117,6 +116,7 @@ Tuning::Tuning(const keel_replica_options& given) : pairs_(pairs_of(given.tuning
   for (const auto& [name, value] : pairs_) {
     const Knob& knob = knob_named(knobs, name);
     check_effect(knob, given);
+    has_session_limits_ = has_session_limits_ || knob.needs == Needs::sessions;
     turn(knob, value);
   }
 }

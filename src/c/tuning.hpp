@@ -14,12 +14,16 @@ class Tuning {
   explicit Tuning(const keel_replica_options& given);
 
   void apply(ReplicaSettings& settings) const;
-  [[nodiscard]] SessionLimits session_limits() const { return sessions_; }
+  // Empty if none of them is tuned.
+  [[nodiscard]] std::optional<SessionLimits> session_limits() const {
+    return has_session_limits_ ? std::optional(sessions_) : std::nullopt;
+  }
   [[nodiscard]] Duration lock_timeout() const { return lock_timeout_; }
 
  private:
   Pairs pairs_;
   SessionLimits sessions_;
+  bool has_session_limits_ = false;
   Duration lock_timeout_ = std::chrono::minutes(1);
 };
 

@@ -37,7 +37,7 @@ void Dispatcher::call(Request request, Duration timeout, Completion<Answer> done
 }
 
 void Dispatcher::start(Request request, Duration timeout, Completion<Answer> done) {
-  queue_.add(calls_.add(std::move(request), timeout, std::move(done)));
+  queue_.add(calls_.add(std::move(request), timeout, std::move(done)), executor_.now());
   proceed();
 }
 
@@ -74,8 +74,7 @@ bool Dispatcher::try_send(Calls::Iterator found, std::size_t server) {
 }
 
 void Dispatcher::on_session(const Result<Answer>& opened) {
-  queue_.end_opening(opened);
-  if (opened) return;
+  if (queue_.end_opening(opened, executor_.now())) return;
   for (const std::uint64_t id : queue_.unsent(/*only_of_session=*/true))
     finish(calls_.find(id), std::unexpected(opened.error()));
 }
@@ -211,10 +210,8 @@ void Dispatcher::expire(std::uint64_t id) {
                               "timed out unsent: " + router_.address(*server) + " was busy with earlier calls"));
   }
   const ErrorCode code = is_unknown(last_failure_) ? ErrorCode::no_leader : last_failure_.code;
-  const bool is_of_another = is_unknown(last_failure_) && call.ticket != 0 && !call.is_uncertain;
-  finish(found, fail(code, (is_of_another ? "timed out and not applied; the error of another call was: "
-                                          : "timed out; last error: ") +
-                               last_failure_.message));
+  const std::string words = call.ticket != 0 && !call.is_uncertain ? "timed out and not applied" : "timed out";
+  finish(found, fail(code, words + "; last error: " + last_failure_.message));
 }
 
 void Dispatcher::fail_all(const Error& why) {

@@ -67,7 +67,6 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
  public:
   SnapshotRead(const NodeSource& source, std::size_t max_bytes, Completion<SnapshotBytes> done)
       : node_(source.node_),
-        has_sessions_(source.has_sessions_),
         host_bytes_(source.host_bytes_),
         own_bytes_(source.own_bytes_),
         max_bytes_(std::clamp<std::size_t>(max_bytes, 1, max_batch_bytes)),
@@ -102,9 +101,7 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
 
   void skip_host_bytes() { advance(host_bytes_, &SnapshotRead::skip_sessions); }
 
-  void skip_sessions() {
-    has_sessions_ ? skip(sessions_head_size, size_of_sessions, &SnapshotRead::skip_recipes) : skip_recipes();
-  }
+  void skip_sessions() { skip(sessions_head_size, size_of_sessions, &SnapshotRead::skip_recipes); }
 
   void skip_recipes() { skip(recipes_head_size, size_of_recipes, &SnapshotRead::read_own_bytes); }
 
@@ -145,7 +142,6 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
   }
 
   Node& node_;
-  const bool has_sessions_;
   const std::size_t host_bytes_;
   const std::shared_ptr<OwnBytes> own_bytes_;
   const std::size_t max_bytes_;
@@ -156,13 +152,8 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
   Bytes head_;
 };
 
-NodeSource::NodeSource(Node& node, bool has_sessions, std::size_t host_bytes, JudgeSplit judge,
-                       std::function<void()> announced)
-    : node_(node),
-      has_sessions_(has_sessions),
-      host_bytes_(host_bytes),
-      judge_(std::move(judge)),
-      announced_(std::move(announced)) {}
+NodeSource::NodeSource(Node& node, std::size_t host_bytes, JudgeSplit judge, std::function<void()> announced)
+    : node_(node), host_bytes_(host_bytes), judge_(std::move(judge)), announced_(std::move(announced)) {}
 
 void NodeSource::read(Index from, std::size_t max_bytes, Duration wait, Duration /*timeout*/,
                       Completion<LogPart> done) {

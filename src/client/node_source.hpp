@@ -22,10 +22,10 @@ class NodeSource final : public LogSource {
   // For a range: says whether an applied entry of the kind `split` has given keys away.
   using JudgeSplit = std::function<void(ByteView entry, Verdict done)>;
 
-  // `has_sessions`: the state machine is a SessionMachine. `host_bytes`: what a keel::Host puts before the sessions in
-  // a snapshot. `announced` is called for LogSource::announce.
-  NodeSource(Node& node, bool has_sessions, std::size_t host_bytes = 0, JudgeSplit judge = {},
-             std::function<void()> announced = {});
+  // `host_bytes`: what a keel::Host puts before the sessions in a snapshot. `announced` is called for
+  // LogSource::announce.
+  explicit NodeSource(Node& node, std::size_t host_bytes = 0, JudgeSplit judge = {},
+                      std::function<void()> announced = {});
 
   void read(Index from, std::size_t max_bytes, Duration wait, Duration timeout, Completion<LogPart> done) override;
   // Likewise, but leaves out the splits.
@@ -48,7 +48,6 @@ class NodeSource final : public LogSource {
   class SnapshotRead;
 
   Node& node_;
-  const bool has_sessions_;
   const std::size_t host_bytes_;
   const JudgeSplit judge_;
   const std::function<void()> announced_;

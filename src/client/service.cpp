@@ -8,6 +8,7 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/timeout.hpp"
 #include "keel/port/session_machine.hpp"
+#include "node/node_internals.hpp"
 #include "runtime/machine/stack.hpp"
 
 namespace keel::client {
@@ -82,7 +83,7 @@ Service::Service(Node& node, StateMachine& machine, Executor& executor, AnswerQu
       queries_(std::make_shared<WaitingQueries>(node, machine, executor)),
       has_sessions_(has_sessions(machine)),
       answer_(std::make_shared<const AnswerQuery>(std::move(answer))),
-      source_(node, has_sessions_, host_bytes, std::move(judge)) {}
+      source_(node, host_bytes, std::move(judge)) {}
 
 void Service::handle(Request request, Reply reply) {
   switch (request.kind) {
@@ -96,17 +97,21 @@ void Service::handle(Request request, Reply reply) {
   }
 }
 
+// A client goes on without a session after `invalid`: see `says_no_sessions`.
+Result<void> Service::check_sessions(bool opens_or_closes) const {
+  const SessionSupport support = has_sessions_ ? NodeInternals::session_support(node_) : SessionSupport::no;
+  if (support == SessionSupport::yes) return {};
+  if (support == SessionSupport::not_known_yet)
+    return fail(ErrorCode::no_leader, "this node is still catching up with its cluster; try again");
+  return fail(opens_or_closes ? ErrorCode::invalid : ErrorCode::session_expired,
+              (has_sessions_ ? sessions_need_level_error() : no_sessions_error()).message);
+}
+
 void Service::submit(const Request& request, Reply reply) {
   const bool opens_or_closes = request.kind == RequestKind::session;
   const bool has_session = opens_or_closes || request.session != 0;
-  if (has_session && !has_sessions_) {
-    const char* const why =
-        request.group == GroupId()
-            ? "this cluster's state machine has no sessions: set `ReplicaOptions::sessions` on every replica, which "
-              "adds a SessionMachine, or open clients without `exactly_once`"
-            : "groups have no sessions: set HostOptions::sessions, or open clients without `exactly_once`";
-    return reply(refusal(request.id, {ErrorCode::invalid, why}));
-  }
+  if (auto usable = has_session ? check_sessions(opens_or_closes) : Result<void>(); !usable)
+    return reply(refusal(request.id, usable.error()));
   SubmitOptions options{.kind = opens_or_closes ? EntryKind::session : EntryKind::command,
                         .timeout = bounded_timeout(request.timeout),
                         .session = request.session,

@@ -77,6 +77,7 @@ class Service final : public Responder {
   [[nodiscard]] NodeId leader() const override { return node_.raft().leader(); }
 
  private:
+  [[nodiscard]] Result<void> check_sessions(bool opens_or_closes) const;
   void submit(const Request& request, Reply reply);
   void run_query(ReadPoint point, std::uint64_t id, WaitingQueries::Query query, Reply reply);
   void serve_consumer(const Request& request, Reply reply);

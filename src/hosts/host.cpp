@@ -199,8 +199,6 @@ std::future<Result<Group::Session>> Group::open_session(CallOptions /*options*/)
   const Group group(host_, replica());
   return with_node<Session>(group.group_, [group](Node&, Completion<Session> done) {
     CallQueue& calls = *group.group_->calls().value();
-    if (!calls.has_sessions())
-      return done(fail(ErrorCode::unsupported, "groups have no sessions: set HostOptions::sessions"));
     calls.open_session([group, done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
       if (!opened) return done(std::unexpected(std::move(opened).error()));
       done(Session(std::make_shared<OpenSession>(OpenSession{group, std::move(*opened)})));

@@ -306,10 +306,21 @@ void MultiHost::follow_soon() {
   });
 }
 
+// The catalogue is replayed through levels at which the choice still counted.
+Result<void> MultiHost::follow_session_choice() {
+  if (!parts_->reconciler.splits().has_caught_up()) return {};
+  const std::uint32_t level = core_.group().node().raft().configurations().current()->format_level;
+  const bool counts = session_choice_of(options_, level) != SessionChoice::unknown;
+  const SessionChoice choice = counts ? catalogue_.state().sessions : SessionChoice::unknown;
+  KEEL_TRY(check_sessions(choice, options_));
+  parts_->reconciler.record_sessions(choice);
+  return {};
+}
+
 void MultiHost::stop_if_catalogue_differs() {
   const Result<void> same = parts_->reconciler.is_log_replaced()
                                 ? std::unexpected(of_shared_log(from_another_directory(), options_.directory))
-                                : check_sessions(catalogue_.state().sessions, options_);
+                                : follow_session_choice();
   if (same) return;
   on_line(LogSubject::membership, LogLevel::error, "this host has stopped, because " + same.error().message);
   stop();

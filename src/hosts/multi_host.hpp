@@ -66,6 +66,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
   [[nodiscard]] Capacity capacity() const;
   void hand_over_catalogue();
   void follow_soon();
+  [[nodiscard]] Result<void> follow_session_choice();
   void stop_if_catalogue_differs();
   void heartbeat();
   [[nodiscard]] bool is_draining() const {

@@ -11,6 +11,8 @@ void NodeInternals::defer_commit_notices(Node::Impl& impl, bool defers) {
     impl.feed_routine([&] { raft.defer_commit_notices(defers); });
 }
 
+SessionSupport NodeInternals::session_support(Node& node) { return node.impl_->jobs().versions.session_support(); }
+
 void NodeInternals::hold_removals(Node& node) { node.impl_->jobs().member_changes.hold_removals(); }
 
 void NodeInternals::set_claimed_address(Node& node, std::function<std::string(NodeId)> claimed) {

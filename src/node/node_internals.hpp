@@ -6,6 +6,7 @@
 
 #include "core/raft/succession.hpp"
 #include "keel/node/node.hpp"
+#include "runtime/machine/stack.hpp"
 
 namespace keel {
 
@@ -19,6 +20,8 @@ class NodeInternals {
 
   // As Raft::defer_commit_notices.
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
+  // As Versions::session_support.
+  [[nodiscard]] static SessionSupport session_support(Node& node);
   // As MemberChanges::hold_removals.
   static void hold_removals(Node& node);
   // See ClaimedAddress. `claimed` must not call the node.

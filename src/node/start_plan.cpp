@@ -14,6 +14,7 @@
 #include "keel/port/machine_schema.hpp"
 #include "node/identity/founding_number.hpp"
 #include "runtime/machine/schema.hpp"
+#include "runtime/machine/session_table.hpp"
 
 namespace keel {
 namespace {
@@ -84,6 +85,16 @@ std::vector<Index> take_orphan_snapshots(std::vector<SnapshotInfo>& snapshots, c
   return orphans;
 }
 
+// A machine that stores Keel's values has the number of its history among them, once it has applied a command after its
+// last restore. A group's machine also gets batches without commands, and a database need not store that number.
+bool has_lost_sessions(const FoundMachine& machine, const StartPlan& plan) {
+  const SessionTable* const sessions = machine.stack.sessions;
+  if (sessions == nullptr || sessions->is_in_use() || machine.stack.has_database) return false;
+  const Index restored = std::max(newest_of(plan.found.snapshots), plan.raft.log().base().index);
+  if (machine.applied <= restored || plan.raft.options().group != GroupId()) return false;
+  return machine.files && (!*machine.files || (*machine.files)->history == 0);
+}
+
 // Whether this program and its state machine fit the log.
 Result<void> check_program(const NodeFacts& facts, const StartPlan& plan, const NodeOptions& options) {
   const Configuration& cluster = *plan.raft.configurations().current();
@@ -95,7 +106,6 @@ Result<void> check_program(const NodeFacts& facts, const StartPlan& plan, const 
   // A log that may have lost its end gets those entries back from its peers.
   const bool is_ahead = is_trusted && machine.applied > end && !log.doubt;
   const StackRecord before = facts.is_of_replay ? StackRecord() : plan.found.notes.stack;
-  const bool adds_sessions = before.lacks_sessions && machine.stack.has_sessions;
 
   KEEL_TRY(check_own_format(cluster, options));
   KEEL_TRY(check_own_gate(cluster, facts.has_gate));
@@ -107,8 +117,7 @@ Result<void> check_program(const NodeFacts& facts, const StartPlan& plan, const 
   if (is_ahead)
     return fail(ErrorCode::invalid, fmt::format(refusal::machine_ahead, machine.applied.value(), end.value()));
   if (before.has_sessions && !machine.stack.has_sessions) return std::unexpected(missing_sessions_error());
-  // Without a snapshot, adding sessions does no harm: the log is applied again, and has no commands that use sessions.
-  if (adds_sessions && !plan.found.snapshots.empty()) return std::unexpected(added_sessions_error());
+  if (before.has_sessions && has_lost_sessions(machine, plan)) return std::unexpected(lost_sessions_error());
   if (before.has_used_timers && !machine.stack.offers_timers) return std::unexpected(missing_timers_error());
   return {};
 }

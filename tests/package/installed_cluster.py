@@ -38,7 +38,7 @@ class Counter(keel.Machine):
 def serve(id, folder, addresses, certificates):
     members = {each: addresses["peer"][str(each)] for each in IDS}
     with keel.Replica(Counter(), cluster="counter", id=id, members=members, directory=f"{folder}/{id}",
-                      sessions=True, client_listen=addresses["client"][str(id)],
+                      client_listen=addresses["client"][str(id)],
                       admin_listen=addresses["admin"][str(id)], tls_directory=certificates):
         sys.stdin.read()
 
@@ -92,8 +92,7 @@ def run_cluster(with_tls):
         certificates = make_certificates(f"{folder}/certificates") if with_tls else None
         tls = {"tls_directory": certificates, "user": USER} if with_tls else {}
         addresses = {kind: {id: reserve_address(stack) for id in IDS} for kind in ("peer", "client", "admin")}
-        client = stack.enter_context(keel.Client(list(addresses["client"].values()), cluster="counter",
-                                                 exactly_once=True, **tls))
+        client = stack.enter_context(keel.Client(list(addresses["client"].values()), cluster="counter", **tls))
         check_origins()
         servers = {}
         for id in IDS:

@@ -46,7 +46,6 @@ class Calls(Sole):
     def test_errors_have_a_class_and_an_outcome(self):
         with self.open() as replica:
             self.assertRaises(keel.LockedError, self.open)
-            self.assertRaises(keel.UnsupportedError, replica.open_session)
         with self.assertRaises(keel.StoppingError) as caught:
             replica.submit("a")
         self.assertEqual((caught.exception.code, caught.exception.outcome), ("stopping", keel.Outcome.NOT_APPENDED))
@@ -100,11 +99,11 @@ class Calls(Sole):
         self.assertEqual(asyncio.run(run()), ["True"] * 5)
 
     def test_a_client_and_a_session(self):
-        replica = self.open(sessions=True, client_listen="127.0.0.1:0")
+        replica = self.open(client_listen="127.0.0.1:0")
         with replica.open_session(timeout=LONG) as session:
             self.assertEqual(session.submit("a", timeout=LONG).text, "a")
         self.assertRaises(keel.StoppingError, session.submit, "b")
-        with keel.Client([replica.status().client_address], cluster="test", exactly_once=True) as client:
+        with keel.Client([replica.status().client_address], cluster="test") as client:
             self.assertEqual(client.submit("bc", timeout=LONG).text, "abc")
             self.assertEqual(asyncio.run(client.read_async("1", timeout=LONG)), b"bc")
             self.assertRaisesRegex(keel.Error, "ValueError", client.read, "one", timeout=LONG)
@@ -187,13 +186,13 @@ class Following(Sole):
 
     def test_a_client_does_not_move_to_a_cluster_that_began_empty(self):
         port = self.reserve_address()
-        with keel.Client([port], cluster="test", exactly_once=True) as client:
-            with self.open(client_listen=port, sessions=True):
+        with keel.Client([port], cluster="test") as client:
+            with self.open(client_listen=port):
                 client.submit("a", timeout=LONG)
-            with self.open(client_listen=port, sessions=True, directory=self.folder / "unmounted") as empty:
+            with self.open(client_listen=port, directory=self.folder / "unmounted") as empty:
                 empty.submit("other", timeout=LONG)
                 self.assertRaises(keel.Error, client.submit, "lost", timeout=4)
-            with self.open(client_listen=port, sessions=True, start="existing"):
+            with self.open(client_listen=port, start="existing"):
                 self.assertEqual(client.submit("b", timeout=LONG).reply, b"ab")
 
     def test_a_release_does_not_wait_for_a_cancelled_call(self):
@@ -206,13 +205,6 @@ class Following(Sole):
                 self.assertIsNone(await consumer.release_async())
 
         asyncio.run(run())
-
-    def test_a_replica_that_lacks_the_sessions_of_its_cluster_is_refused(self):
-        with self.open(sessions=True) as replica:
-            replica.open_session(timeout=LONG).submit("a", timeout=LONG)
-        machine = Text()
-        self.assertRaisesRegex(keel.Error, "set `sessions` on every replica", self.open, machine)
-        self.assertEqual(machine.state, b"")
 
     def test_closing_ends_the_iteration(self):
         replica = self.open()

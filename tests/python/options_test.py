@@ -33,7 +33,6 @@ class Options(Sole):
                                                                    "client_max_request_bytes": 1 << 30})]:
             with self.subTest(options), self.assertRaisesRegex(keel.Error, expected):
                 self.open(**options)
-        self.assertRaisesRegex(keel.UnsupportedError, "with `sessions`", self.open().open_session)
         with self.assertRaisesRegex(keel.InvalidError, "^`user` needs password_file or tls_directory"):
             keel.Client([self.address], cluster="test", user="ada")
 
@@ -46,7 +45,6 @@ class Options(Sole):
                                  ("max_log_bytes 'much'", {"max_log_bytes": "much"}),
                                  ("max_log_bytes '-1'", {"max_log_bytes": -1}),
                                  ("max_append_delay is", {"max_append_delay": 0.5}),
-                                 ("needs `sessions`", {"max_sessions": 1}),
                                  ("needs SqliteStore", {"lock_timeout": 1})]:
             with self.subTest(tuning), self.assertRaisesRegex(keel.InvalidError, expected):
                 self.open(tuning=tuning)
@@ -214,15 +212,13 @@ class Effects(Sole):
                 self.assertRaises(keel.Error, second.submit, "a", timeout=0.05)
 
     def test__sessions__exactly_once(self):
-        with self.open(client_listen=ANY_PORT) as replica:
-            client = self.client_of(replica, exactly_once=True)
-            self.assertRaisesRegex(keel.InvalidError, "no sessions", client.submit, "a", timeout=LONG)
-        replica = self.open(client_listen=ANY_PORT, sessions=True, directory=self.folder / "other")
-        self.assertEqual(self.client_of(replica, exactly_once=True).submit("a", timeout=LONG).text, "a")
+        replica = self.open(client_listen=ANY_PORT, sessions=True, exactly_once=False)
+        callers = [replica, replica, self.client_of(replica, exactly_once=False), self.client_of(replica)]
+        indexes = [caller.submit("a", timeout=LONG).index for caller in callers]
+        self.assertEqual([index - indexes[0] for index in indexes], [0, 1, 2, 4], "one entry opens the only session")
 
-    def test_a_replica_with_exactly_once_renews_its_session(self):
-        self.assertRaisesRegex(keel.InvalidError, "needs sessions", self.open, exactly_once=True)
-        replica = self.open(sessions=True, exactly_once=True, tuning={"max_sessions": 1})
+    def test_a_replica_renews_its_session(self):
+        replica = self.open(tuning={"max_sessions": 1})
         self.assertEqual(replica.submit("a", timeout=LONG).text, "a")
         other = replica.open_session().submit("b", timeout=LONG)
         renewed = replica.submit("c", timeout=LONG)
@@ -230,7 +226,7 @@ class Effects(Sole):
         self.assertGreaterEqual(renewed.index, other.index + 3)
 
     def test_submit_all_overtakes_no_command_of_the_same_turn(self):
-        replica = self.open(sessions=True, exactly_once=True)
+        replica = self.open()
 
         async def run():
             calls = [replica.submit_async(text, timeout=LONG) for text in "abc"]

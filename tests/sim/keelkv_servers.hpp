@@ -207,6 +207,7 @@ class VirtualKeelkv : public test::ReplicaFarm<test::ReplicaServer<KvMachines>> 
   }
   static void tune(Server& own) {
     own.options.cluster = "keelkv";
+    own.options.exactly_once = false;
     test::add_tuning(own.options, [](ReplicaSettings& settings) { settings.node.raft.absent_member_wait = 100ms; });
   }
   std::unique_ptr<KvMachines> make_machines(const Server& own, sim::SimPlatform& platform) const {

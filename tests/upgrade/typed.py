@@ -3,10 +3,13 @@
 
 Usage: typed.py OLD NEW [WORD...]. OLD and NEW are the folders `bin` of an installation or a build tree, with libkeel-c.
 OLD runs with the Python package of the commit in the file old-commit, and NEW with the package of this checkout. No
-node is told how to start. The runs with the word "same" upgrade once more at their end, and raise the format level.
+node is told how to start. The runs with the word "same" or "sessions" upgrade once more at their end, raise the format
+level, and restart.
 
 A run has one word of each line. The WORDs select runs, and a line without any keeps all its words.
-    same named fix change     the program stays, with the default name of its release or with one of its own;
+    same sessions named fix change
+                              the program stays: with default options, with `sessions` until the level has risen, or
+                              with a name of its own for its release;
                               or it changes together with Keel, in some results or in all. The way back keeps it.
     memory sqlite             where the state is
     stop kill                 how each node ends
@@ -27,7 +30,8 @@ from cluster import NEWEST_LEVEL, Refused, Version, expect, passes, wait_for
 from hosts import Host
 
 HERE = Path(__file__).resolve().parent
-CHOICES = (("same", "named", "fix", "change"), ("memory", "sqlite"), ("stop", "kill"), ("leader-last", "leader-first"))
+CHOICES = (("same", "sessions", "named", "fix", "change"), ("memory", "sqlite"), ("stop", "kill"),
+           ("leader-last", "leader-first"))
 CHANGED_PRICE = 9  # only the changed programs give it
 
 
@@ -100,6 +104,7 @@ class TypedCheck:
         self.old, self.new, self.cluster = old, new, cluster
         self.program, self.store, self.ending, self.order = words
         self.changes = self.program in ("fix", "change")
+        self.sets_sessions = self.program == "sessions"
         self.writers = None
 
     def run(self):
@@ -116,16 +121,19 @@ class TypedCheck:
                 wait_for("a result of the changed program", lambda: CHANGED_PRICE in self.writers.told().values())
             self.roll(self.old, program)
             self.passed("all nodes run the old Keel again")
-            if self.program == "same":
+            if self.program in ("same", "sessions"):
                 self.roll(self.new, program)
                 self.raise_level()
+                self.sets_sessions = False
+                self.roll(self.new, program)
+                self.passed("all nodes have restarted with default options")
         finally:
             self.writers.stop()
 
     def start(self, node, version, program):
         options = {"cluster": "shop", "id": node.id, "directory": str(node.data),
                    "members": {each.id: each.address for each in self.cluster.members}, "admin_listen": node.admin,
-                   "release": "shop 1.0" if self.program == "named" else None,
+                   "release": "shop 1.0" if self.program == "named" else None, "sessions": self.sets_sessions,
                    "snapshot_log_bytes": 64 << 10}  # so that there are snapshots
         if self.store == "memory":
             options["tuning"] = {"segment_bytes": 64 << 10}

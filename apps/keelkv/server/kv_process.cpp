@@ -277,6 +277,7 @@ ReplicaOptions KvProcess::replica_options() {
                          .election_timeout = settings_.election_timeout,
                          .heartbeat_interval = settings_.heartbeat};
   options.start = settings_.start;
+  options.exactly_once = false;  // connections submit to the node, and keep their own order
   if (settings_.own_address) options.own_address = settings_.address_for_peers();
   options.admin = admin_options();
   net::SystemResolver resolver({});

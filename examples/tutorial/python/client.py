@@ -6,7 +6,7 @@ from locks import Locks
 
 cluster, *hosts = sys.argv[1:]
 servers = [f"{host}:7302" for host in hosts]
-with keel.Client(servers, cluster=cluster, token_file="secret", exactly_once=True) as client:
+with keel.Client(servers, cluster=cluster, token_file="secret") as client:
     locks = Locks.on(client)
     for line in sys.stdin:
         reply = "invalid command"

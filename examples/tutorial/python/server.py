@@ -12,5 +12,5 @@ signal.pthread_sigmask(signal.SIG_BLOCK, stop)
 with keel.Replica(Locks(), cluster=cluster, id=int(number), directory=f"{cluster}-{number}",
                   members={i + 1: f"{each}:7301" for i, each in enumerate(hosts)},
                   client_listen=f"{host}:7302", client_token_file="secret",
-                  admin_listen=f"{host}:7303", admin_token_file="secret", sessions=True):
+                  admin_listen=f"{host}:7303", admin_token_file="secret"):
     signal.sigwait(stop)

@@ -5,7 +5,7 @@ import keel
 from locks import Locks
 
 servers = os.environ["SERVERS"].split()
-locks = Locks.on(keel.Client(servers, cluster=os.environ["CLUSTER"], token_file="secret", exactly_once=True))
+locks = Locks.on(keel.Client(servers, cluster=os.environ["CLUSTER"], token_file="secret"))
 
 
 def app(request: dict[str, Any], respond: Any) -> list[bytes]:

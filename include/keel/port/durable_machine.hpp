@@ -10,9 +10,8 @@
 
 namespace keel {
 
-// A state machine that keeps its state on disk, and stores some values for others in the same transactions: a
-// SessionMachine keeps its table there, and the node the machine's timers. SqliteStore and RocksdbStore are such
-// machines.
+// A state machine that keeps its state on disk, and stores some values for others in the same transactions: Keel
+// keeps the table of sessions and the machine's timers there. SqliteStore and RocksdbStore are such machines.
 class DurableMachine : public StateMachine {
  public:
   // Values by name. A name is text, a value any bytes. To store an empty value removes it.
@@ -29,23 +28,27 @@ class DurableMachine : public StateMachine {
   // All values. Called at most once, right after `applied`.
   virtual Result<Values> values() = 0;
 
-  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
-    apply_and_store(commands, up_to, {}, std::move(done));
-  }
-  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
+  // These two are final, because Keel also calls the functions above directly.
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) final;
+  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) final {
     restore_and_store(std::move(source), index, {}, std::move(done));
   }
   [[nodiscard]] DurableMachine* durable_part() override { return this; }
   [[nodiscard]] MachineTraits machine_traits() override { return {.parts = {.durable = this}}; }
 
-  // For Keel's own machines: the three functions above, with the values of the timers added or taken out.
+  // For Keel's own machines: the three functions above, with Keel's values added or taken out.
   void apply_and_store(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done);
   void restore_and_store(std::unique_ptr<SnapshotSource> source, Index index, Values others, Completion<void> done);
   Result<Values> stored_values();
 
  private:
+  friend class SessionMachine;
   friend class TimerMachine;
-  std::shared_ptr<TimerTable> timer_table_;  // of the latest node
+  // Whether `apply_with` stores the timers of Command::timers when it gets no `finish`.
+  [[nodiscard]] virtual bool stores_timers_itself() const { return false; }
+
+  std::weak_ptr<SessionTable> session_table_;  // of a SessionMachine that reaches this machine through a wrapper
+  std::shared_ptr<TimerTable> timer_table_;    // of the latest node
 };
 
 }  // namespace keel

@@ -60,9 +60,6 @@ class ForwardedHooks : public Base {
 
 // The base of a state machine that wraps another. It passes on every function of StateMachine, including those that
 // later releases add. Override the ones that the wrapper changes, and call `inner()` there.
-//
-// A wrapper is not a DurableMachine, even if the inner machine is one. So put a SessionMachine directly around a store,
-// and your wrapper around that, in place of ReplicaOptions::sessions.
 class ForwardingMachine : public detail::ForwardedHooks<StateMachine> {
  public:
   // `inner` must outlive this object. A template, so that another wrapper is wrapped and not taken for an object to

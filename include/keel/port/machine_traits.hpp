@@ -8,6 +8,7 @@ namespace keel {
 
 class DurableMachine;
 class Flushable;
+class SessionTable;
 class Splittable;
 class StateMachine;
 
@@ -19,7 +20,7 @@ class RecipeReporter;
 
 // What Keel's own machines declare, wherever they are in a stack of wrappers.
 struct MachineParts {
-  bool has_sessions = false;
+  SessionTable* sessions = nullptr;  // that of the outermost SessionMachine
   bool has_sessions_twice = false;
   const RecipeReporter* recipes = nullptr;
   bool is_range = false;

@@ -12,8 +12,6 @@
 
 namespace keel {
 
-class SessionTable;
-
 // Bounds of the table of sessions. They decide which sessions exist, so each new session brings the leader's limits into
 // force on every replica.
 struct SessionLimits {
@@ -26,19 +24,14 @@ struct SessionLimits {
 
 // Adds client sessions to a state machine. A client opens a session through the log and numbers its commands. A command
 // that is submitted again, with the same number, is not applied again: its caller gets the first reply, on every node,
-// after restarts and from snapshots too. ReplicaOptions::sessions adds this wrapper for you. By hand:
+// after restarts and from snapshots too. A Replica and a Host add this wrapper themselves. Only a Node needs it by hand:
 //
 //   Counter counter;
 //   SessionMachine machine(counter);
-//   auto replica = Replica::open(options, machine);
-//   auto session = replica->open_session().get();  // see Replica::Session
-//   auto bought = session->submit("buy 3").get();
 //
-// Commands without a session pass through unchanged. Use it on every replica, from a cluster's beginning or restore.
-//
-// If the inner machine keeps its state on disk, it must be
-// a DurableMachine, such as SqliteStore: state and table must be of the same moment after a restart too. Otherwise the
-// node does not start.
+// Commands without a session pass through unchanged. Use it on every replica. If the inner machine keeps its state on
+// disk, it must be a DurableMachine, such as SqliteStore, or a ForwardingMachine around one: state and table must be of
+// the same moment after a restart too. Otherwise the node does not start.
 //
 // With a Node, submit these and pass each reply to `session_reply`:
 //
@@ -62,6 +55,7 @@ class SessionMachine final : public ForwardingMachine {
   void appended(std::span<Command>, IndexRange) override {}
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
+  void use_format_level(std::uint32_t level) override;
   void omit_kept_replies() override { omits_replies_ = true; }
   [[nodiscard]] std::string session_terms() const override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
@@ -69,14 +63,23 @@ class SessionMachine final : public ForwardingMachine {
   [[nodiscard]] MachineTraits machine_traits() override;
 
  private:
+  friend class MachineLayers;
+  // How the table reaches a disk.
+  enum class Storing : std::uint8_t { unknown, never, directly, through_wrapper };
+
+  // For a wrapper that the program has not asked for.
+  void add_by_default();
+  void find_store();
   void resume();
   void collect();
   void apply_collected();
   bool keep(Replies& replies);
   void take(Result<Replies> replies);
 
-  DurableMachine* const durable_;  // the inner machine; null if it keeps its state in memory
-  const std::unique_ptr<SessionTable> table_;
+  const std::shared_ptr<SessionTable> table_;
+  DurableMachine* durable_ = nullptr;  // null if the inner machine keeps its state in memory
+  Storing storing_ = Storing::unknown;
+  bool is_default_ = false;
   bool omits_replies_ = false;  // in the next snapshot
 
   // The batch that is being applied.
@@ -85,10 +88,11 @@ class SessionMachine final : public ForwardingMachine {
   Completion<Replies> done_;
   Replies replies_;
   std::size_t next_ = 0;             // the first command that was not looked at
-  Index passed_;                     // up to which the inner machine was called in this batch
+  Index passed_;                     // up to which the inner machine has the state
   std::span<Command> collected_;     // for the inner machine, which gets them together
   std::vector<Command> copies_;      // of those, if they are not next to each other in the batch
   std::vector<std::size_t> places_;  // of their replies
+  bool has_kept_ = false;            // the table has their replies
   bool is_asking_ = false;           // the inner machine's `apply` has not returned
   bool was_answered_ = false;        // before it returned
 };

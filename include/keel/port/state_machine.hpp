@@ -213,8 +213,8 @@ class StateMachine {
 
   // For Keel's own machines.
   //
-  // The cluster's format level at the last applied entry. Called before each `snapshot`, which must then write only
-  // what release 0.6 can load, unless the level is above 4.
+  // The cluster's format level at the last applied entry. Called before each `compute_digest`, and before each
+  // `snapshot`, which must then write only what release 0.6 can load, unless the level is above 4.
   virtual void use_format_level(std::uint32_t level) { (void)level; }
   // The next `snapshot` leaves out the replies that sessions keep, because those may differ between replicas.
   virtual void omit_kept_replies() {}

@@ -101,9 +101,8 @@ struct HostOptions {
   // SqliteStore or a RocksdbStore, that replica fails. A machine on disk opens the files that it has for this group:
   // see Flushable and `delete_state`.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};
-  // Turns on sessions, so that a repeated command runs only once: each machine gets a SessionMachine around it. Set it
-  // on all hosts or on none, from the cluster's first start. A host that differs from the majority stops. If that host
-  // has run correctly before, `Host::open` fails with `invalid`.
+  // Other limits than the usual ones for each group's table of sessions. Below format level 5, it also says whether the
+  // groups have sessions, and must be set on all hosts or on none: a host that differs stops, or fails with `invalid`.
   std::optional<SessionLimits> sessions = {};
   // Joins an existing cluster: the admin ports ("host:port") of some of its hosts. See ReplicaOptions::join_through.
   std::vector<std::string> join_through = {};
@@ -177,6 +176,9 @@ struct HostOptions {
   std::string own_address = {};
   // As ReplicaOptions::hold_differing_release, for the groups that record their results.
   bool hold_differing_release = false;
+  // As ReplicaOptions::exactly_once, for the commands that this host submits to each group. A replica whose machine
+  // needs false fails with `invalid`.
+  bool exactly_once = true;
 };
 
 // For Host::create_group and Host::import_group.

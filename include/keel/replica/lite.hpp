@@ -93,8 +93,8 @@ class Replica {
   // Replicates a command and returns the state machine's reply. While there is no leader, or the cluster is overloaded,
   // the command waits and is retried, as long as it is certain not to be in the log. Errors fall into three classes
   // (`outcome_of`): `unknown` means that the command may still be applied, for example after a timeout; with the others
-  // it never will be. With ReplicaOptions::exactly_once, an attempt with an unknown outcome is repeated too, and the
-  // commands are applied in the order of their submission.
+  // it never will be. Unless ReplicaOptions::exactly_once is false, an attempt with an unknown outcome is repeated too,
+  // and the commands are applied in the order of their submission.
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) {
     auto [done, future] = make_future<Applied>();
     begin_submit(*core_, command, options, std::move(done));
@@ -134,8 +134,8 @@ class Replica {
 
   using Results = std::vector<Result<Applied>>;  // of `submit_all`, in the order of its commands
   // Submits many commands with one call, which is faster, and returns the result of each when all have one. They are
-  // separate commands: others may come between them, and each can fail alone. Only ReplicaOptions::exactly_once keeps
-  // their order. An error in place of the list means that none was submitted: `overloaded`, `stopping`, or `too_large`
+  // separate commands: others may come between them, and each can fail alone. They keep their order, as for
+  // `submit`. An error in place of the list means that none was submitted: `overloaded`, `stopping`, or `too_large`
   // (more than may ever be pending).
   [[nodiscard]] std::future<Result<Results>> submit_all(std::vector<std::string> commands, CallOptions options = {}) {
     auto [done, future] = make_future<Results>();
@@ -168,12 +168,10 @@ class Replica {
         std::forward<Token>(token));
   }
 
-  // Commands that are applied exactly once, in an order of their own. See `open_session`. ReplicaOptions::exactly_once
-  // needs no such object.
+  // Commands that are applied exactly once, in an order that is independent of the replica's own. See `open_session`.
   class Session {
    public:
-    // Like Replica::submit with ReplicaOptions::exactly_once. A command that has timed out is applied before the next one
-    // that succeeds, or never.
+    // Like Replica::submit. A command that has timed out is applied before the next one that succeeds, or never.
     [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) {
       auto [done, future] = make_future<Applied>();
       begin_submit(*session_, std::string(command), options, std::move(done));
@@ -211,8 +209,8 @@ class Replica {
   // Returns a session, and needs no leader for that: the first command opens it in the log, and so does the first after
   // it has expired. It can be used from any thread, for many commands at once, and copies of it are the same session.
   // When the last copy is destroyed and all its commands are answered, it is closed, without blocking. Use it only
-  // while the replica exists. Errors: `stopping`, and `unsupported` if the replica was not opened with a
-  // SessionMachine, as ReplicaOptions::sessions adds it, or a ForwardingMachine around one.
+  // while the replica exists. Errors: `stopping`, and `unsupported` if the cluster has no sessions: see
+  // ReplicaOptions::exactly_once.
   [[nodiscard]] std::future<Result<Session>> open_session(CallOptions options = {}) {
     auto [done, future] = make_future<Session>();
     begin_session(*core_, options, std::move(done));

@@ -117,10 +117,9 @@ struct ReplicaOptions {
   // restored or recovered, and a later start or join with another value fails with `invalid`. 0: a majority of the
   // first members, or whatever an existing cluster has.
   std::uint32_t min_election_voters = 0;
-  // Lets callers open sessions, whose commands are applied exactly once: `keel::SessionLimits()`. Set it on every
-  // replica from the cluster's beginning. It stores the same data as a SessionMachine around your machine, so it can
-  // replace that wrapper. With both, `open` fails with `invalid`. An existing cluster gets sessions through a backup
-  // and `restore_replica`. See also `exactly_once`.
+  // Other limits than the usual ones for the table of sessions. Replicas may differ: the leader's count. A cluster that
+  // release 0.6 has run with this option keeps it on every replica until format level 5. It also adds sessions to a
+  // SpeculativeMachine, which then no longer speculates. With a SessionMachine of your own, `open` fails with `invalid`.
   std::optional<SessionLimits> sessions = {};
   // Runs the state machine and its queries on a thread of their own, so that slow ones cause no election. The rules of
   // ThreadedMachine apply. Replicas may differ in this.
@@ -140,10 +139,11 @@ struct ReplicaOptions {
   // Keeps this replica unready if its release gives other results or another state than the leader's, so that a rolling
   // update stops at it, until `keelctl accept-release`. Error without MachineTraits::records_results: `invalid`.
   bool hold_differing_release = false;
-  // The commands of `submit` and `submit_all` belong to a session, which the replica opens, shares among its callers
-  // and renews. So each is repeated until its timeout, also after its outcome was unknown, and is applied once, in the
-  // order of submission. Replicas may differ in this. Error without `sessions` or a SessionMachine: `invalid`.
-  bool exactly_once = false;
+  // Each command is applied once, and in the order of submission. For that, the replica opens and renews a session, and
+  // repeats a command until its timeout. False gives neither order nor repetition. It is needed for a SpeculativeMachine,
+  // and for a machine that neither is a DurableMachine nor says `state_is_in_memory`: `open` refuses those with
+  // `invalid`. Replicas may differ in this. A cluster that had no sessions in release 0.6 gets them at format level 5.
+  bool exactly_once = true;
   // This member's Member::data, at most 255 bytes: for example the address at which it serves your users. All members
   // find their leader's in Replica::leader. After each start, the replica records it in the cluster's configuration as
   // soon as it is ready, if it differs. Empty: what is recorded stays.

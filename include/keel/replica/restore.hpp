@@ -17,9 +17,6 @@ namespace keel {
 // works with any log store: its first start moves the log there. The store from `make_log` is opened here, to check
 // that it is empty.
 //
-// If `sessions` is set and the old cluster had none, the new one gets an empty table of sessions. All members need the
-// same value.
-//
 // The cluster has the file's machine version, and its format level if that is at least 4. Its first leader chooses a
 // much higher index and term (FencingOptions). Each member then copies its snapshot to that position, and
 // StateMachine::restore is called again with that index.

@@ -24,7 +24,7 @@ struct GroupWorldOptions {
   std::uint64_t seed = 1;
   // A machine must start no thread, so leave out a ThreadedMachine.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};  // as in HostOptions
-  // Changes the options of each host, such as `sessions`. Leave its id, addresses, TLS and `log` alone. `log_bytes` and
+  // Changes the options of each host, such as `ranges`. Leave its id, addresses, TLS and `log` alone. `log_bytes` and
   // `segment_bytes` are as small as can be, so that short runs have snapshots. `ranges` needs no `database`: each host
   // gets a simulated one, which loses some of its unflushed writes whenever the host ends.
   std::function<void(HostOptions&)> tune = {};

@@ -63,7 +63,7 @@ struct RunOptions {
   // For keel-sim: makes the stores that keel::sim does not link (StoreKind).
   const Databases* databases = nullptr;
 
-  // Puts a SessionMachine around `machine`, as ReplicaOptions::sessions does, and lets the clients of every profile
+  // Puts a SessionMachine around `machine`, as a Replica does, and lets the clients of every profile
   // repeat their commands in sessions. `answer` and the checks still get your own machine.
   bool sessions = false;
   // Makes a query for `answer`. Clients then ask queries, and all nodes must give the same answers in the end. A profile

@@ -42,7 +42,7 @@ struct StoreVersions {
 // Lost ends. A database takes damage in its write-ahead log for an interrupted write, and opens without what follows. A
 // Replica notices that, because it records the log's end in its data directory. A Node of your own does not.
 //
-// Sessions. With a SessionMachine around the store, commands are applied exactly once; what that needs is stored in the
+// Sessions. Commands are applied exactly once; what that needs is stored in the
 // same transactions.
 class DatabaseStore : public DurableMachine {
  public:
@@ -55,9 +55,6 @@ class DatabaseStore : public DurableMachine {
   [[nodiscard]] std::function<std::unique_ptr<LogStore>(Executor&, const LogIdentity&)> log_on(Executor& worker);
 
   Index applied() override;
-  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
-    apply_with(commands, up_to, {}, std::move(done));
-  }
   void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values, Completion<void> done) override;
@@ -82,6 +79,8 @@ class DatabaseStore : public DurableMachine {
   [[nodiscard]] std::shared_ptr<StateDatabase> database() const;
 
  private:
+  [[nodiscard]] bool stores_timers_itself() const override { return true; }
+
   [[nodiscard]] virtual std::unique_ptr<StateDatabase> make_database() const = 0;
   [[nodiscard]] std::unique_ptr<LogStore> make_log(Executor& executor, const LogIdentity& owner, Executor* worker);
 

@@ -140,7 +140,7 @@ void GroupRouter::start(Request request, Duration timeout, Completion<Answer> do
   if (is_new) route.turn = static_cast<std::uint32_t>(random_.next());
   ++route.calls;
   route.bytes += request.body.size();
-  route.queue.add(calls_.add(std::move(request), timeout, std::move(done)));
+  route.queue.add(calls_.add(std::move(request), timeout, std::move(done)), executor_.now());
 }
 
 void GroupRouter::proceed(GroupId group) {
@@ -173,8 +173,8 @@ void GroupRouter::open_session(GroupId group) {
   start({.kind = RequestKind::session, .group = group}, 2 * longest_attempt,
         [this, group](const Result<Answer>& opened) {
           Route& route = routes_.at(group);
-          route.queue.end_opening(opened);
-          if (!opened && !is_temporary(opened.error().code)) fail_waiting(route, opened.error(), true);
+          if (route.queue.end_opening(opened, executor_.now())) return;
+          if (!is_temporary(opened.error().code)) fail_waiting(route, opened.error(), true);
         });
 }
 

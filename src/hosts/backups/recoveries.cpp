@@ -83,7 +83,7 @@ void Recoveries::replace(const Listing& lost, GroupId by, const BackupInfo& copy
       fmt::format("replacing group {}, which has no majority, by group {} with the entries of group {} up to {}",
                   origin.group.value(), by.value(), copy.from.group.value(),
                   copy.snapshot.base.position.index.value()));
-  Imports::Open open = [copy, rewind = rewind_in_memory(std::move(state)), sessions = needs_.options.sessions] {
+  Imports::Open open = [copy, rewind = rewind_in_memory(std::move(state)), sessions = needs_.imports.session_choice()] {
     return ImportedState::of(copy, rewind, sessions);
   };
   needs_.imports.begin({.group = std::move(group), .replaces = origin.group, .is_planned = true}, std::move(open),

@@ -182,7 +182,9 @@ void ChangeDriver::declare_sessions() {
   const Listings& state = needs_.catalogue.state();
   if (state.sessions != SessionChoice::unknown) return;
   const NodeId self(needs_.options.id);
-  const SessionChoice own = session_choice_of(needs_.options);
+  const SessionChoice own =
+      session_choice_of(needs_.options, needs_.catalogue_raft.configurations().current()->format_level);
+  if (own == SessionChoice::unknown) return;
   const Goal goal{GroupId(), Request::Kind::declare, Index()};
   if ((state.declared.contains(self) && state.declared.at(self) == own) || !begin(goal)) return;
   const std::span<const NodeId> voters = needs_.catalogue_raft.cluster().incoming();

@@ -14,10 +14,16 @@ namespace keel::multi {
 
 void Imports::add(NewGroup group, std::filesystem::path path, const FencingOptions& fencing, Duration timeout,
                   Completion<void> done) {
-  auto open = [path = std::move(path), sessions = options_.sessions, &is_stopped = is_stopped_] {
+  auto open = [path = std::move(path), sessions = session_choice(), &is_stopped = is_stopped_] {
     return ImportedState::open(path, sessions, is_stopped);
   };
   enqueue({.order = {std::move(group), fencing}, .state = std::move(open), .done = std::move(done)}, timeout);
+}
+
+// A cluster that is still being founded has neither its level nor a choice.
+SessionChoice Imports::session_choice() const {
+  const SessionChoice own = session_choice_of(options_, catalogue_.configurations().current()->format_level);
+  return own == SessionChoice::without && listings_.state().sessions != own ? SessionChoice::unknown : own;
 }
 
 void Imports::begin(Order order, State state, Duration timeout, Completion<void> saved) {

@@ -49,6 +49,7 @@ class Imports {
            Completion<void> done);
   // Done when the state is durable on this host; the import goes on. The timeout is only for the catalogue.
   void begin(Order order, State state, Duration timeout, Completion<void> saved);
+  [[nodiscard]] SessionChoice session_choice() const;
   // Call when the catalogue has changed, or time has passed.
   void run();
   void stop();

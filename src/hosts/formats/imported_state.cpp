@@ -8,7 +8,6 @@
 #include "hosts/formats/key_bounds.hpp"
 #include "hosts/formats/range_head.hpp"
 #include "hosts/formats/records.hpp"
-#include "keel/port/simple_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "keel/storage/snapshot_file.hpp"
 #include "runtime/machine/session_snapshot.hpp"
@@ -28,15 +27,6 @@ Result<std::vector<std::byte>> read_at_once(SnapshotSource& source, std::uint64_
   return piece;
 }
 
-std::vector<std::byte> table_without_sessions(const SessionLimits& limits) {
-  struct Empty final : SimpleMachine {
-    Reply execute(const Command& /*command*/) override { return {}; }
-    [[nodiscard]] std::optional<std::string> save() const override { return ""; }
-  } empty;
-  SessionMachine machine(empty, limits);
-  return read_at_once(*machine.snapshot().value(), checked_at_once).value();
-}
-
 std::vector<std::byte> take_front(std::vector<std::byte>& bytes, std::size_t max_bytes) {
   const auto end = bytes.begin() + static_cast<std::ptrdiff_t>(std::min(max_bytes, bytes.size()));
   std::vector<std::byte> front(bytes.begin(), end);
@@ -44,8 +34,7 @@ std::vector<std::byte> take_front(std::vector<std::byte>& bytes, std::size_t max
   return front;
 }
 
-ImportedState::Opened state_in_file(const std::filesystem::path& path, SnapshotFile opened,
-                                    const std::optional<SessionLimits>& sessions) {
+ImportedState::Opened state_in_file(const std::filesystem::path& path, SnapshotFile opened, SessionChoice sessions) {
   const auto file = std::make_shared<SnapshotFile>(std::move(opened));
   auto state = ImportedState::of({file->info(), file->from()}, [file] { return file->source(); }, sessions);
   if (state) return state;
@@ -95,8 +84,7 @@ class ImportedState::Cut final : private Load {
 ImportedState::ImportedState(BackupInfo info, Rewind rewind) : info_(std::move(info)), rewind_(std::move(rewind)) {}
 ImportedState::~ImportedState() = default;
 
-ImportedState::Opened ImportedState::open(const std::filesystem::path& path,
-                                          const std::optional<SessionLimits>& sessions,
+ImportedState::Opened ImportedState::open(const std::filesystem::path& path, SessionChoice sessions,
                                           const std::atomic<bool>& is_cancelled) {
   KEEL_ASSIGN(auto file, SnapshotFile::open(path));
   for (const auto source = file.source();;) {
@@ -106,33 +94,33 @@ ImportedState::Opened ImportedState::open(const std::filesystem::path& path,
   }
 }
 
-ImportedState::Opened ImportedState::open_unchecked(const std::filesystem::path& path,
-                                                    const std::optional<SessionLimits>& sessions) {
+ImportedState::Opened ImportedState::open_unchecked(const std::filesystem::path& path, SessionChoice sessions) {
   KEEL_ASSIGN(auto file, SnapshotFile::open(path));
   return state_in_file(path, std::move(file), sessions);
 }
 
-ImportedState::Opened ImportedState::of(BackupInfo info, Rewind rewind, const std::optional<SessionLimits>& sessions) {
+ImportedState::Opened ImportedState::of(BackupInfo info, Rewind rewind, SessionChoice sessions) {
   auto state = std::make_shared<ImportedState>(std::move(info), std::move(rewind));
   KEEL_TRY(state->find_layout(sessions));
   return state;
 }
 
-Result<void> ImportedState::find_layout(const std::optional<SessionLimits>& sessions) {
+Result<void> ImportedState::find_layout(SessionChoice sessions) {
   const auto beginning = bytes_at(0, timers_head_size);
   KEEL_ASSIGN(const auto timers, beginning ? size_of_timers(*beginning) : std::unexpected(beginning.error()));
   timers_left_ = timers;
   to_drop_ = is_backup_of_group(info_) ? split_head_bytes : 0;
   if (timers_left_ + to_drop_ > info_.snapshot.bytes) return fail(ErrorCode::corrupt, "the state ends too early");
   KEEL_ASSIGN(const auto head, bytes_at(timers_left_ + to_drop_, sessions_head_size));
-  const auto table = size_of_sessions(head);
-  if (!table && table.error().code == ErrorCode::wrong_version) return std::unexpected(table.error());
-  if (table && !sessions)
-    return fail(ErrorCode::unsupported, "this backup has sessions, and the host has none: set HostOptions::sessions");
-  sessions_left_ = table.value_or(0);
+  KEEL_ASSIGN(sessions_left_, size_of_sessions(head));
+  if (sessions_left_ > 0 && sessions == SessionChoice::without) {
+    return fail(ErrorCode::unsupported,
+                "this backup has sessions, and these hosts have none yet: run `keelctl settings format_level=5` first");
+  }
   KEEL_ASSIGN(const auto own, bytes_at(timers_left_ + to_drop_ + sessions_left_, range_head_bytes));
   range_ = range_in_snapshot(own);
-  if (!table && sessions) to_insert_ = table_without_sessions(*sessions);
+  // An empty table takes the limits of the host that opens its first session.
+  if (sessions_left_ == 0 && sessions == SessionChoice::with) to_insert_ = empty_sessions({});
   to_insert_.insert(to_insert_.begin(), split_head_bytes, std::byte{0});
   return {};
 }

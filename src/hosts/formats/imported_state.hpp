@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "keel/port/session_machine.hpp"
+#include "hosts/formats/records.hpp"
 #include "keel/replica/backup.hpp"
 #include "keel/replica/ranges.hpp"
 
@@ -24,13 +24,12 @@ class ImportedState {
   using Rewind = std::function<std::unique_ptr<SnapshotSource>()>;
   using Opened = Result<std::shared_ptr<ImportedState>>;
 
-  // Reads and checks the whole file, unless `is_cancelled` is set meanwhile. `sessions`: HostOptions::sessions. Errors:
+  // Reads and checks the whole file, unless `is_cancelled` is set meanwhile. `sessions`: that of the hosts. Errors:
   // those of SnapshotFile; `unsupported` if the file has sessions and the host has none; `stopping`.
-  static Opened open(const std::filesystem::path& path, const std::optional<SessionLimits>& sessions,
-                     const std::atomic<bool>& is_cancelled);
+  static Opened open(const std::filesystem::path& path, SessionChoice sessions, const std::atomic<bool>& is_cancelled);
   // Like `open`, but only `read` finds damage.
-  static Opened open_unchecked(const std::filesystem::path& path, const std::optional<SessionLimits>& sessions);
-  static Opened of(BackupInfo info, Rewind rewind, const std::optional<SessionLimits>& sessions);
+  static Opened open_unchecked(const std::filesystem::path& path, SessionChoice sessions);
+  static Opened of(BackupInfo info, Rewind rewind, SessionChoice sessions);
 
   ImportedState(BackupInfo info, Rewind rewind);
   ~ImportedState();
@@ -53,7 +52,7 @@ class ImportedState {
   using Bytes = std::vector<std::byte>;
   class Cut;
 
-  [[nodiscard]] Result<void> find_layout(const std::optional<SessionLimits>& sessions);
+  [[nodiscard]] Result<void> find_layout(SessionChoice sessions);
   [[nodiscard]] Result<Bytes> bytes_at(std::uint64_t offset, std::size_t size) const;
   [[nodiscard]] Result<Bytes> read_counted(std::uint64_t& left, std::size_t max_bytes);
   [[nodiscard]] Result<void> cut_timers();

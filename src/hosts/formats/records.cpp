@@ -7,6 +7,7 @@
 #include "core/raft/bytes.hpp"
 #include "core/wire/fields.hpp"
 #include "hosts/formats/range_format.hpp"
+#include "runtime/machine/session_table.hpp"
 
 namespace keel::multi {
 namespace {
@@ -251,11 +252,19 @@ template Result<Listings> decode_record(ByteView);
 template Result<HostHeartbeat> decode_record(ByteView);
 template Result<PlacementOptions> decode_record(ByteView);
 
+SessionChoice session_choice(bool has_option, std::uint32_t format_level) {
+  if (format_level >= format_with_default_sessions) return SessionChoice::unknown;
+  return has_option ? SessionChoice::with : SessionChoice::without;
+}
+
 Result<void> check_sessions(SessionChoice of_cluster, const HostOptions& options) {
-  if (of_cluster == SessionChoice::unknown || of_cluster == session_choice_of(options)) return {};
-  return fail(ErrorCode::invalid, options.sessions
-                                      ? "the groups of this cluster have no sessions: leave HostOptions::sessions empty"
-                                      : "the groups of this cluster have sessions: set HostOptions::sessions");
+  if (of_cluster == SessionChoice::unknown || (of_cluster == SessionChoice::with) == options.sessions.has_value())
+    return {};
+  return fail(
+      ErrorCode::invalid,
+      options.sessions
+          ? "the groups of this cluster have no sessions: leave HostOptions::sessions empty until it has format level 5"
+          : "the groups of this cluster have sessions: set HostOptions::sessions until it has format level 5");
 }
 
 // Only the hosts have real addresses. The addresses of a group's members just have to differ.

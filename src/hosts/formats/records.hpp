@@ -193,8 +193,10 @@ struct SplitFacts {
 
 // Whether a host puts sessions around its state machines.
 enum class SessionChoice : std::uint8_t { unknown, without, with };
-[[nodiscard]] inline SessionChoice session_choice_of(const HostOptions& options) {
-  return options.sessions ? SessionChoice::with : SessionChoice::without;
+// From format level 5 on, the option `sessions` only has limits, and the choice is `unknown`.
+[[nodiscard]] SessionChoice session_choice(bool has_option, std::uint32_t format_level);
+[[nodiscard]] inline SessionChoice session_choice_of(const HostOptions& options, std::uint32_t format_level) {
+  return session_choice(options.sessions.has_value(), format_level);
 }
 // Error: `invalid` if the cluster's choice is known, and is not this host's.
 [[nodiscard]] Result<void> check_sessions(SessionChoice of_cluster, const HostOptions& options);

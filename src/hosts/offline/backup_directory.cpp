@@ -89,7 +89,7 @@ std::string BackupDirectory::name_for(std::string_view history, std::uint64_t gr
 }
 
 Result<BackupDirectory::State> BackupDirectory::check(const std::string& name) const {
-  return multi::ImportedState::open(path_ / name, SessionLimits(), false);
+  return multi::ImportedState::open(path_ / name, multi::SessionChoice::unknown, false);
 }
 
 std::filesystem::path BackupDirectory::incoming() const {
@@ -105,7 +105,7 @@ Result<BackupDirectory::State> BackupDirectory::keep_incoming(const std::string&
     return existing;
   if (::rename((path_ / incoming_name).c_str(), (path_ / name).c_str()) < 0)
     return file_error("create", path_ / name, errno);
-  return multi::ImportedState::open_unchecked(path_ / name, SessionLimits());
+  return multi::ImportedState::open_unchecked(path_ / name, multi::SessionChoice::unknown);
 }
 
 Result<void> BackupDirectory::commit(BackupManifest manifest) {

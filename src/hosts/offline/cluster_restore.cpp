@@ -147,6 +147,7 @@ class ClusterRestore {
   std::optional<RestoreJournal> journal_;  // empty until the cluster has told its history
   bool has_warned_ = false;                // that the journal cannot be written
   std::vector<Step> steps_;
+  multi::SessionChoice sessions_ = multi::SessionChoice::unknown;
   std::deque<Spreading> spreading_;
   std::map<std::uint64_t, std::uint64_t> sent_bytes_;  // by host
   ClusterRestoreTotals totals_{.in_backup = directory_.manifest()->groups.size(),
@@ -188,6 +189,7 @@ Result<void> ClusterRestore::plan() {
   const auto history = parse_hex_number(cluster.history);
   if (!history) return fail(ErrorCode::failed, "unexpected reply: is this a Keel host?");
   if (!journal_) journal_.emplace(directory_.path(), *history);
+  sessions_ = multi::session_choice(cluster.has_sessions, cluster.format_level);
   KEEL_TRY(plan_ranges(cluster));
   return check_fits(cluster);
 }
@@ -340,15 +342,13 @@ Result<void> ClusterRestore::check_fits(const Inventory& cluster) const {
                   fmt::format("the backup has {}: set HostOptions::{} on every host", name_of_group(step.id, step.keys),
                               step.keys ? "ranges" : "make_machine"));
     }
-    if (!cluster.has_sessions) KEEL_TRY(open(step));
+    if (sessions_ == multi::SessionChoice::without) KEEL_TRY(open(step));
   }
   return {};
 }
 
-// An empty table of sessions takes the limits of the host that opens its first session.
 Result<BackupDirectory::State> ClusterRestore::open(const Step& step) const {
-  const auto sessions = hosts_.first().has_sessions ? std::optional(SessionLimits()) : std::nullopt;
-  KEEL_ASSIGN(auto state, multi::ImportedState::open_unchecked(directory_.path() / step.group->saved.file, sessions));
+  KEEL_ASSIGN(auto state, multi::ImportedState::open_unchecked(directory_.path() / step.group->saved.file, sessions_));
   if (step.keys) KEEL_TRY(state->keep_only(*step.keys));
   return state;
 }

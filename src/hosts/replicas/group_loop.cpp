@@ -162,6 +162,16 @@ void GroupLoop::replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done
   replay_->start(shared_, group->label(), node_options(), std::move(answer));
 }
 
+// The hosts' level vouches for members that are down. Sleeping groups get it too, because their next command must have
+// a session from level 5 on.
+void GroupLoop::require_format() {
+  const std::uint16_t level = format_.level();
+  if (std::exchange(required_format_, level) == level) return;
+  for (const auto& [id, group] : groups_) {
+    if (SharedNode* const node = group->shared_node()) node->require_format(level);
+  }
+}
+
 void GroupLoop::tick(Tick tick) {
   if (const std::size_t lines = std::exchange(lines_, 0); lines > max_lines_per_tick)
     warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
@@ -169,14 +179,12 @@ void GroupLoop::tick(Tick tick) {
   peer_space_.begin_tick();
   peer_watch_.begin_tick();
   const Instant now = shared_.executor.now();
+  require_format();
   const std::vector<HostedGroup*> visited = quiescence_.groups_to_visit();
   for (HostedGroup* const each : visited) {
     HostedGroup& group = *each;
     const GroupId id = group.id();
-    if (SharedNode* const node = group.shared_node()) {
-      node->before_tick();
-      node->require_format(format_.level());  // the hosts' level vouches for members that are down
-    }
+    if (SharedNode* const node = group.shared_node()) node->before_tick();
     if (const Raft* const raft = group.raft()) {
       notices_.look(*raft, *group.shared_node(), group.notice_history());
       caches_.look(group);

@@ -155,6 +155,7 @@ class GroupLoop final : private HostedGroup::Listener {
     Completion<SplitOutcome> done;
   };
 
+  void require_format();
   void take_out(GroupId id, std::string why);
   void ask_for_restart(const HostedGroup& group);
   [[nodiscard]] bool has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group);
@@ -184,7 +185,8 @@ class GroupLoop final : private HostedGroup::Listener {
 
   const HostOptions& options_;
   const HostsFormat& format_;
-  Owner& owner_;  // only for tasks on the bridge
+  std::uint16_t required_format_ = 0;  // all running groups have heard of it
+  Owner& owner_;                       // only for tasks on the bridge
   Bridge& bridge_;
   Random random_;
   const EventLog log_;

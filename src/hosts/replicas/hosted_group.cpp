@@ -44,7 +44,7 @@ client::ConsumerHub& HostedGroup::consumers() {
   const std::scoped_lock lock(mutex_);
   if (consumers_ != nullptr) return *consumers_;
   consumers_ = std::make_shared<client::ConsumerHub>(shared_.executor, [this] {
-    return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions(), split_head_bytes, judge_of_splits(),
+    return std::make_unique<client::NodeSource>(*node_, split_head_bytes, judge_of_splits(),
                                                 [this] { follow_mark_.renew(*node_); });
   });
   return *consumers_;
@@ -171,6 +171,7 @@ void HostedGroup::start() {
     return shared_.listener.on_event(*this, NodeFailed{started.error()});
   }
   calls_.serve(*node_, has_sessions(*machine_));
+  if (shared_.options.exactly_once) calls_.share_session();
   calls_.run_queries_on(*machine_);
   calls_.after_each_batch([&turns = shared_.turns] { turns.run_newest(); });
   state_ = State::running;

@@ -60,7 +60,7 @@ void ReplicaReconciler::create_merged(const Listing& listing) {
   if (listing.is_unborn) return;
   const Origin& origin = listing.origin;
   StoredRange empty{{origin.created, {}, origin.range.value_or(KeyRange())}, {listing.birth.position.index}};
-  if (needs_.options.sessions) empty.values = SessionTable(*needs_.options.sessions, true).all_values();
+  if (needs_.options.sessions) empty.values = SessionTable(*needs_.options.sessions).all_values();
   save_initial_state(origin, listing.birth, RangeOffer{{}, std::move(empty)}, [](const Result<void>&) {});
 }
 

@@ -38,7 +38,7 @@ Result<void> ReplicaReconciler::open() {
       drawn_log_id_ = log_id_ = in.take<std::uint64_t>();
       if (in.left() > 0) recorded_sessions_ = static_cast<SessionChoice>(in.take<std::uint8_t>());
       has_database_ = in.left() > 0 && in.flag();
-      KEEL_TRY(check_sessions(recorded_sessions_, needs_.options));
+      KEEL_TRY(check_sessions(recorded_sessions_.value_or(SessionChoice::unknown), needs_.options));
       continue;
     }
     KEEL_ASSIGN(auto label, decode_record<Label>(stored.label()));
@@ -137,7 +137,6 @@ void ReplicaReconciler::run() {
     for (std::size_t count = 0; count < followed_at_once && !due_.empty() && !is_stopped_; ++count)
       follow(due_.extract(due_.begin()).value());
     start_decided();
-    record_sessions();
     if (due_.empty() && births_.empty()) confirm(catalogue_.state().index);
   }
   splits_.run();
@@ -148,18 +147,14 @@ void ReplicaReconciler::run() {
   needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
 }
 
-// Stores the cluster's SessionChoice in the shared log, so that the next start can refuse other options before it has
-// the catalogue.
-void ReplicaReconciler::record_sessions() {
-  const SessionChoice choice = catalogue_.state().sessions;
-  if (choice == SessionChoice::unknown || is_stopped_ || std::exchange(recorded_sessions_, choice) == choice) return;
-  write_own_label();
+void ReplicaReconciler::record_sessions(SessionChoice choice) {
+  if (!is_stopped_ && log_id_ != 0 && std::exchange(recorded_sessions_, choice) != choice) write_own_label();
 }
 
 void ReplicaReconciler::write_own_label() {
   std::vector<std::byte> label;
   ByteWriter(label).put(drawn_log_id_);
-  label.push_back(static_cast<std::byte>(recorded_sessions_));
+  label.push_back(static_cast<std::byte>(recorded_sessions_.value_or(SessionChoice::unknown)));
   if (has_database_) label.push_back(std::byte{1});
   log_.relabel(catalogue_group, std::move(label));
 }

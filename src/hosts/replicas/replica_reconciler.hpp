@@ -72,6 +72,9 @@ class ReplicaReconciler {
   // replica.
   [[nodiscard]] std::uint64_t log_id() const { return log_id_; }
   [[nodiscard]] bool is_enrolled() const;
+  // Stores the cluster's choice in the shared log, so that the next start can refuse other options before it has the
+  // catalogue.
+  void record_sessions(SessionChoice choice);
   // The catalogue's index when this run first found the log enrolled; empty until then.
   [[nodiscard]] std::optional<Index> enrolled_by() const { return enrolled_by_; }
   // Enrolling in place of another log deletes this host's listed replicas, so only a log without listed replicas may do
@@ -126,7 +129,6 @@ class ReplicaReconciler {
   void cancel_birth(GroupId id);
   void cancel_stalled_births();
   void start_decided();
-  void record_sessions();
   void write_own_label();
   [[nodiscard]] bool awaits_parent(const Listing& listing);
   void end_saving(const Label& label, const Result<void>& saved);
@@ -159,8 +161,8 @@ class ReplicaReconciler {
   std::set<GroupId> unwritten_;
   // Children that have their state, and do not run until the catalogue says that their split was made.
   std::set<GroupId> undecided_;
-  SessionChoice recorded_sessions_ = SessionChoice::unknown;
-  bool has_database_ = false;  // for ranges; recorded once the database is durable
+  std::optional<SessionChoice> recorded_sessions_;  // empty while the label has only the log's id
+  bool has_database_ = false;                       // for ranges; recorded once the database is durable
   std::uint64_t drawn_log_id_ = 0;
   std::uint64_t log_id_ = 0;
   std::optional<Index> enrolled_by_;

@@ -47,10 +47,12 @@ MachineTraits traits_in_group(StateMachine& own) {
 }  // namespace
 
 struct SplitMachine::Stack {
-  Stack(std::unique_ptr<StateMachine> machine, const std::optional<SessionLimits>& limits, Executor& executor,
-        const EventLog& log, GroupId group)
+  Stack(std::unique_ptr<StateMachine> machine, bool takes_sessions, const std::optional<SessionLimits>& limits,
+        Executor& executor, const EventLog& log, GroupId group)
       : own(std::move(machine)),
-        layers(*own, {.sessions = limits, .for_splits = [&](StateMachine& inside) -> StateMachine& {
+        layers(*own, {.takes_sessions = takes_sessions,
+                      .sessions = limits,
+                      .for_splits = [&](StateMachine& inside) -> StateMachine& {
                         return checkpoints.emplace(runner.emplace(inside, executor, log, group));
                       }}) {}
 
@@ -83,7 +85,9 @@ Result<std::unique_ptr<StateMachine>> make_own_machine(const HostOptions& option
   KEEL_TRY(call_machine<void>([&]() -> Result<void> {
     const MachineTraits traits = traits_in_group(*own);
     const MachineUse use = options.sessions ? MachineUse::group_with_sessions : MachineUse::group;
-    KEEL_TRY(check_use(describe_machine(*own, traits), use));
+    const MachineStack stack = describe_machine(*own, traits);
+    KEEL_TRY(check_use(stack, use));
+    if (options.exactly_once && !options.sessions) KEEL_TRY(check_use(stack, MachineUse::exactly_once));
     return MachineAdmission::check_before_start(*own, traits);
   }));
   return own;
@@ -93,7 +97,8 @@ std::unique_ptr<SplitMachine> SplitMachine::make(std::unique_ptr<StateMachine> o
                                                  GroupId group, SplitListener& split_listener, Executor& executor,
                                                  const EventLog& log) {
   const MachineTraits traits = traits_in_group(*own);
-  auto stack = std::make_unique<Stack>(std::move(own), options.sessions, executor, log, group);
+  const bool takes_sessions = describe_machine(*own, traits).takes_sessions;
+  auto stack = std::make_unique<Stack>(std::move(own), takes_sessions, options.sessions, executor, log, group);
   if (traits.flushable == nullptr) stack->runner->check_at_start();  // flushes bound a log without snapshots
   stack->runner->start(
       [&options] { return MachineRunner::Timeouts{options.heartbeat_interval, options.election_timeout}; });
@@ -195,6 +200,7 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   if (child->created <= last_split_) return end_part(batch, Replies(1));
   last_split_ = child->created;
   split_time_ = command.time();
+  split_level_ = command.format_level;
   inner().use_format_level(command.format_level);
   const Birth birth{{command.term, command.index}, command.time(), command.version};
   if (range_ != nullptr && child->is_merge()) return merge_range(batch, *child, birth, command.timers->size() > 0);
@@ -302,7 +308,8 @@ void SplitMachine::offer_range(const std::shared_ptr<Batch>& batch, const Origin
   range_->open_split(child, birth.position.index, std::move(changed), [=, this](Result<RangeOffer> offer) {
     if (!offer) return end_part(batch, std::unexpected(std::move(offer).error()));
     const KeyRange keys = *child.range;
-    if (options_.sessions) offer->state.values = SessionTable(*options_.sessions, true).all_values();
+    if (session_choice_of(options_, split_level_) == SessionChoice::with)
+      offer->state.values = SessionTable(options_.sessions.value()).all_values();
     timers->add_values_between(keys.begin, keys.end, offer->state.values);
     split_listener_.deliver(group_, child, birth, std::move(*offer), [=, this](const Result<SplitOutcome>& outcome) {
       if (!outcome) return end_part(batch, std::unexpected(outcome.error()));

@@ -147,8 +147,9 @@ class SplitMachine final : public ForwardingMachine {
   Index split_at_;
   std::uint64_t applied_bytes_ = 0;
   std::shared_ptr<std::uint64_t> snapshot_reads_;
-  WallTime split_time_;        // of the entry of the last split that has begun
-  bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
+  WallTime split_time_;            // of the entry of the last split that has begun
+  std::uint32_t split_level_ = 0;  // the format level at that entry
+  bool is_splitting_ = false;      // the state may be rolled back, so no query may see it
   bool is_stopped_ = false;
   bool is_detached_ = false;
   std::vector<HeldQuery> held_queries_;

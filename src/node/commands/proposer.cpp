@@ -64,6 +64,11 @@ std::optional<Error> Proposer::check_space(EntryKind kind, ByteView command, con
 // A command that frees space must not wait behind commands that wait for space. It passes them, and gets a floor that
 // keeps them from being applied after it.
 Result<void> Proposer::check_order(Envelope& envelope, EntryKind kind, ByteView command) {
+  if (envelope.session == 0 && envelope.sequence == only_to_free_space) {
+    envelope.sequence = 0;
+    if (space.takes_ordinary_command(command.size()))
+      return fail(ErrorCode::overloaded, "the command needs its session; try again");
+  }
   if (!order_.is_early(raft.term(), envelope)) return {};
   if (!order_.waits_for_space(raft.term(), envelope) || !space.is_admitted_deletion(kind, command))
     return fail(ErrorCode::overloaded, "earlier commands of the session must be appended first; try again");

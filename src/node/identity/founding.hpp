@@ -54,6 +54,7 @@ class Founding : private FoundingNeeds {
   // Names a format level that all members are known to read. A leader records it before it takes a command. Returns
   // whether that is news.
   bool require_level(std::uint32_t level) { return std::exchange(required_level_, level) != level; }
+  [[nodiscard]] std::uint32_t required_level() const;
   // Whether this node knows the founding, and no entry or message can change it.
   [[nodiscard]] bool is_final() const;
   // Whether the state that the machine has now is from before the cluster had the format level that it was founded
@@ -69,7 +70,6 @@ class Founding : private FoundingNeeds {
   [[nodiscard]] std::uint64_t draw() const;
   [[nodiscard]] std::uint32_t founded_level() const;
   [[nodiscard]] std::uint16_t automatic_level() const;
-  [[nodiscard]] std::uint32_t required_level() const;
   [[nodiscard]] bool owes_required_level() const;
   [[nodiscard]] bool awaits_founding() const;
   void recall_proposal();

@@ -32,6 +32,8 @@ MachineFeed::MachineFeed(const MachineFeedNeeds& needs) : MachineFeedNeeds(needs
 
 // A skipped command must leave the log, also if the node has stopped between its snapshot and the compaction.
 void MachineFeed::start(Index known) {
+  if (SessionTable* const sessions = machine.stack().sessions; sessions && metadata.notes().stack.lacks_sessions)
+    sessions->stop_assuming_use();
   for (const Index index : raft.configurations().current()->skipped) {
     if (index >= raft.log().first() && index <= known) snapshotter.command_skipped(index);
   }
@@ -52,9 +54,11 @@ void MachineFeed::record_stack() {
   if (state.is_broken()) {
     record.lacks_sessions = false;
   } else if (restorer.has_state() && state.log_time() != WallTime()) {
+    const MachineStack& stack = machine.stack();
+    const bool is_unused = stack.sessions != nullptr && !stack.sessions->is_in_use();
     const bool needs_sessions = has_opened_session_ || snapshot_set.newest() != Index();
-    record.has_sessions = record.has_sessions || (machine.stack().has_sessions && needs_sessions);
-    record.lacks_sessions = machine.stack().lacks_sessions && !record.has_sessions;
+    record.has_sessions = !is_unused && (record.has_sessions || (stack.has_sessions && needs_sessions));
+    record.lacks_sessions = (stack.lacks_sessions || (is_unused && record.lacks_sessions)) && !record.has_sessions;
     record.has_used_timers = record.has_used_timers || has_fired_timer_ || machine.table().size() > 0;
   }
   if (std::exchange(metadata.edit().stack, record) != record) metadata.write();
@@ -179,7 +183,7 @@ void MachineFeed::warn_of_missing_sessions() {
   if (call_machine<bool>([this] { return has_sessions(machine); }).value_or(true)) return;
   node.record(
       OptionsWarning{"the leader has opened a session, and this node's state machine has taken that entry for a "
-                     "command: put a SessionMachine around it (`sessions`) on every replica, and rebuild this one "
+                     "command: run the same kind of machine on every replica, and rebuild this one "
                      "(docs/guide/clients.md)"});
 }
 

@@ -164,7 +164,8 @@ void StateProof::begin(const Comparison& comparison) {
     return;
   }
   is_digesting_ = true;
-  digester.begin(comparison.index, raft.configurations().current()->format_level, !snapshot_set.is_saving());
+  digester.begin(comparison.index, raft.base_at(comparison.index).configuration->format_level,
+                 !snapshot_set.is_saving());
 }
 
 bool StateProof::take_digest(const DigestAt& digest) {

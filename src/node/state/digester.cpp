@@ -36,6 +36,7 @@ void MachineDigester::begin(Index index, std::uint32_t format_level, bool may_sn
 }
 
 void MachineDigester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t format_level, bool may_snapshot) {
+  machine_.use_format_level(format_level);
   job->is_asking = true;
   machine_.compute_digest([this, weak = std::weak_ptr(job)](const Result<StateDigest>& digest) {
     const auto current = weak.lock();
@@ -48,7 +49,6 @@ void MachineDigester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t
   job->is_asking = false;
   if (job_ != job || !job->has_none) return;  // the machine may stop the node from inside any call
   if (!may_snapshot) return finish(MachineReport::no_digest, 0);
-  machine_.use_format_level(format_level);
   machine_.omit_kept_replies();
   auto source = machine_.snapshot();
   if (job_ != job) return;

@@ -9,6 +9,7 @@
 #include "core/base/try.hpp"
 #include "node/state/call_machine.hpp"
 #include "runtime/machine/recipe_marks.hpp"
+#include "runtime/machine/session_table.hpp"
 
 namespace keel {
 namespace {
@@ -131,7 +132,8 @@ void Versions::add_records(Records& due) const {
 }
 
 std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) {
-  if (kind == EntryKind::session || kind == EntryKind::hold || kind == EntryKind::split) return std::nullopt;
+  if (kind == EntryKind::session) return check_sessions();
+  if (kind == EntryKind::hold || kind == EntryKind::split) return std::nullopt;
   if (has_recipe_mark(as_text(command))) return check_recipes();
   const auto needed = call_machine<std::uint32_t>([&] { return machine.version_needed_for(command); });
   if (!needed) return Error{ErrorCode::invalid, "the command was not appended: " + needed.error().message};
@@ -181,6 +183,22 @@ std::optional<Error> Versions::check_version(std::uint32_t needed) const {
     }
   }
   return wait();
+}
+
+// The table is that of the cluster only when this node has applied an entry of the current leader.
+SessionSupport Versions::session_support() const {
+  if (raft.configurations().current()->format_level >= format_with_default_sessions) return SessionSupport::yes;
+  if (stack.sessions == nullptr || stack.sessions->is_in_use()) return SessionSupport::yes;
+  const bool may_rise = founding.is_in_progress() || founding.required_level() >= format_with_default_sessions;
+  const bool is_current = raft.leader() != nobody && raft.log().has({raft.term(), applier.applied()});
+  return is_current && !may_rise ? SessionSupport::no : SessionSupport::not_known_yet;
+}
+
+std::optional<Error> Versions::check_sessions() const {
+  const SessionSupport support = session_support();
+  if (support == SessionSupport::yes) return std::nullopt;
+  if (support == SessionSupport::no) return sessions_need_level_error();
+  return Error{ErrorCode::no_leader, "this node is still catching up with its cluster; try again"};
 }
 
 std::optional<Error> Versions::check_recipes() const {

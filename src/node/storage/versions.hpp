@@ -61,6 +61,7 @@ class Versions : private VersionsNeeds {
   [[nodiscard]] bool knows_hosts() const { return hosts_ != nullptr; }
   // Why this command must not be appended yet. A version that waits for its first command rises after this call.
   [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command);
+  [[nodiscard]] SessionSupport session_support() const;
   // Whether a leader may append this timer now. Like a command, it may be the first to see a new version.
   [[nodiscard]] Result<void> check_timer(std::string_view data);
   // For a leader: adds the versions and the schema that are due.
@@ -81,6 +82,7 @@ class Versions : private VersionsNeeds {
   [[nodiscard]] const Configuration& committed_configuration() const;
   [[nodiscard]] bool keeps_schema() const;
   [[nodiscard]] std::optional<Error> check_version(std::uint32_t needed) const;
+  [[nodiscard]] std::optional<Error> check_sessions() const;
   [[nodiscard]] std::optional<Error> check_recipes() const;
   [[nodiscard]] std::vector<NodeId> deciders() const;
   [[nodiscard]] std::uint32_t version_of(NodeId id) const;

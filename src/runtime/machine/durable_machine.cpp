@@ -1,12 +1,20 @@
 #include "keel/port/durable_machine.hpp"
 
 #include "core/base/try.hpp"
+#include "runtime/machine/session_table.hpp"
 #include "runtime/machine/timer_table.hpp"
 
 namespace keel {
 
+void DurableMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  if (stores_timers_itself() && session_table_.expired()) return apply_with(commands, up_to, {}, std::move(done));
+  apply_and_store(commands, up_to, {}, std::move(done));
+}
+
 void DurableMachine::apply_and_store(std::span<Command> commands, Index up_to, Finish finish,
                                      Completion<Replies> done) {
+  if (auto sessions = session_table_.lock())
+    finish = [sessions = std::move(sessions), up_to](Replies&) { return sessions->take_changes(up_to); };
   if (timer_table_ == nullptr) return apply_with(commands, up_to, std::move(finish), std::move(done));
   timer_table_->will_be_stored();
   const std::uint32_t level = commands.empty() ? 0 : commands.back().format_level;
@@ -21,6 +29,7 @@ void DurableMachine::apply_and_store(std::span<Command> commands, Index up_to, F
 
 void DurableMachine::restore_and_store(std::unique_ptr<SnapshotSource> source, Index index, Values others,
                                        Completion<void> done) {
+  if (const auto sessions = session_table_.lock()) others = sessions->all_values();
   if (timer_table_ != nullptr) {
     timer_table_->add_values(others);
     timer_table_->history().removed();

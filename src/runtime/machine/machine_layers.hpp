@@ -18,8 +18,9 @@ class MachineLayers {
 
   struct Wanted {
     bool thread = false;
-    Executor* lent_thread = nullptr;  // in place of `thread`
-    std::optional<SessionLimits> sessions = {};
+    Executor* lent_thread = nullptr;             // in place of `thread`
+    bool takes_sessions = false;                 // as MachineStack::takes_sessions
+    std::optional<SessionLimits> sessions = {};  // the option, which adds sessions to any machine
     // Adds a host's wrappers, which must see the snapshots of a machine in memory without the table of sessions.
     std::function<StateMachine&(StateMachine&)> for_splits = {};
     std::size_t query_threads = 0;            // with `thread` or `lent_thread`
@@ -32,10 +33,11 @@ class MachineLayers {
     } else if (wanted.thread) {
       outermost_ = &threaded_.emplace(own, wanted.query_threads);
     }
-    // A DurableMachine stores the table of sessions, which only a ThreadedMachine passes on.
-    if (wanted.sessions && own.durable_part() != nullptr) add_sessions(*wanted.sessions);
+    // A DurableMachine stores the table of sessions, best in the transaction that has the replies too.
+    const bool has_sessions = wanted.takes_sessions || wanted.sessions;
+    if (has_sessions && own.durable_part() != nullptr) add_sessions(wanted.sessions);
     if (wanted.for_splits) outermost_ = &wanted.for_splits(*outermost_);
-    if (wanted.sessions && !sessions_) add_sessions(*wanted.sessions);
+    if (has_sessions && !sessions_) add_sessions(wanted.sessions);
   }
 
   [[nodiscard]] StateMachine& outermost() const { return *outermost_; }
@@ -51,8 +53,9 @@ class MachineLayers {
   }
 
  private:
-  void add_sessions(const SessionLimits& limits) {
-    sessions_ = std::make_unique<SessionMachine>(*outermost_, limits);
+  void add_sessions(const std::optional<SessionLimits>& limits) {
+    sessions_ = std::make_unique<SessionMachine>(*outermost_, limits.value_or(SessionLimits()));
+    if (!limits) sessions_->add_by_default();
     outermost_ = sessions_.get();
   }
 

@@ -58,6 +58,11 @@ bool PassedOver::empty() const {
   return known().empty() && forgotten_ == Index();
 }
 
+bool PassedOver::contains_any() const {
+  const std::scoped_lock lock(mutex_);
+  return !known().empty();
+}
+
 void PassedOver::clear() {
   const std::scoped_lock lock(mutex_);
   indexes_.clear();

@@ -27,6 +27,8 @@ class PassedOver {
   // Nothing is known about this entry and those before it; 0 if nothing was forgotten.
   [[nodiscard]] Index forgotten() const;
   [[nodiscard]] bool empty() const;
+  // Whether `contains` is true for any entry.
+  [[nodiscard]] bool contains_any() const;
   void clear();
   // Copies the contents of `other`. Do not call this on an object whose values a DurableMachine stores.
   void assign(const PassedOver& other);

@@ -65,10 +65,19 @@ void SessionTable::clear() {
   reply_bytes_ = 0;
   outstanding_ = 0;
   turns_ = 0;
+  foreign_until_ = answered_until_ = stored_until_ = loaded_until_ = Index();
   is_head_changed_ = false;
   changed_.clear();
   removed_.clear();
   replicated_.clear();
+}
+
+void SessionTable::load_none() {
+  clear();
+  use_ = Use::unused;
+  format_ = Format::replicated_replies;
+  limits_ = own_limits_;
+  is_replicating_ = false;
 }
 
 // u64 sessions, u64 reply bytes, u64 idle nanoseconds: the limits; u64 block.
@@ -82,15 +91,17 @@ void SessionTable::load_limits(ByteReader& in) {
   block_ = in.take<std::uint64_t>();
 }
 
-// The limits, and the sessions. From format level 2 on, the commands that were passed over follow.
+// The limits, and the sessions. From format level 2 on, the commands that were passed over follow. How far those go back
+// may differ between replicas at level 5, so they count as a part of the cache there.
 void SessionTable::save(ByteWriter& out, bool with_cache) const {
   put_limits(out);
   put_sessions(out, with_cache);
-  if (is_replicating_) replicated_.save(out);
+  if (is_replicating_ && (with_cache || !caches_replies())) replicated_.save(out);
 }
 
 // The digest leaves out the limits: until the first session is opened, each replica has its own.
 std::uint64_t SessionTable::digest() const {
+  if (!is_in_use()) return 0;
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
   put_sessions(out, /*with_cache=*/false);
@@ -115,6 +126,7 @@ void SessionTable::put_sessions(ByteWriter& out, bool with_cache) const {
 
 Result<void> SessionTable::load(ByteView bytes, Format format) {
   clear();
+  use_ = Use::used;
   format_ = format;
   ByteReader in(bytes);
   load_limits(in);
@@ -157,6 +169,8 @@ void SessionTable::load_session(ByteReader& in) {
 bool SessionTable::is_head(std::string_view name) { return name == SessionValueName().text(); }
 
 DurableMachine::Values SessionTable::all_values() {
+  if (!is_in_use()) return {};
+  note_changes();
   is_head_changed_ = true;
   for (Session& session : sessions_)
     note_change(session);
@@ -166,21 +180,27 @@ DurableMachine::Values SessionTable::all_values() {
   return values;
 }
 
-DurableMachine::Values SessionTable::take_changes() {
+DurableMachine::Values SessionTable::take_changes(Index up_to) {
   DurableMachine::Values values = std::exchange(removed_, {});
+  if (!is_in_use()) return values;
+  const Index until = std::max(answered_until_, loaded_until_);
+  const Index ahead = caches_replies() && until > up_to ? until : Index();
+  if (std::exchange(stored_until_, ahead) != ahead) is_head_changed_ = true;
   put_changes(values);
   replicated_.take_changes(passed_prefix, values);
   return values;
 }
 
-// The table's own value has its limits and block, and then u8 the Format if replies are a cache. A session's value: u64
-// time of its last command, u64 floor, u64 turn, and then its ExecutedNumbers if replies were a cache at its last change.
+// The table's own value has its limits and block, then u8 the Format if replies are a cache, and then u64 its last entry
+// if it is ahead of the state. A session's value: u64 time of its last command, u64 floor, u64 turn, and then its
+// ExecutedNumbers if replies were a cache at its last change.
 void SessionTable::put_changes(DurableMachine::Values& values) {
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
   if (std::exchange(is_head_changed_, false)) {
     put_limits(out);
     if (caches_replies()) out.put(std::to_underlying(format_));
+    if (stored_until_ != Index()) out.put(stored_until_);
     values.emplace_back(SessionValueName().text(), as_text(bytes));
   }
   for (const std::uint64_t id : changed_) {
@@ -197,10 +217,13 @@ void SessionTable::put_changes(DurableMachine::Values& values) {
 }
 
 Result<void> SessionTable::load(const DurableMachine::Values& values) {
-  clear();
+  load_none();
+  if (std::ranges::none_of(values, [](const auto& each) { return is_head(each.first); })) return {};
+  use_ = Use::used;
   std::map<SessionValueName, std::string_view> sorted;  // the table, then each session before its replies
   bool has_strange_names = false;
   for (const auto& [text, value] : values) {
+    if (value.empty()) continue;  // a machine may keep the names of removed values
     if (text.starts_with(passed_prefix)) {
       if (!replicated_.load_value(std::string_view(text).substr(passed_prefix.size()), value))
         return damaged_stored_sessions();
@@ -211,12 +234,6 @@ Result<void> SessionTable::load(const DurableMachine::Values& values) {
     }
   }
   is_replicating_ = !replicated_.empty();
-  if (!sorted.contains(SessionValueName())) {
-    return fail(
-        ErrorCode::invalid,
-        "this state machine has applied commands without a SessionMachine (`sessions`): use one from the cluster's "
-        "beginning, or never");
-  }
   const auto is_loaded = [this](const auto& each) { return load_value(each.first, each.second); };
   if (has_strange_names || !std::ranges::all_of(sorted, is_loaded)) return damaged_stored_sessions();
   sessions_.sort([](const Session& a, const Session& b) { return a.turn < b.turn; });
@@ -241,6 +258,7 @@ bool SessionTable::load_value(const SessionValueName& name, std::string_view val
     load_limits(in);
     format_ = in.left() == 0 ? Format::replicated_replies : Format::cached_replies;
     if (caches_replies()) in.require(in.take<std::uint8_t>() == std::to_underlying(format_));
+    if (in.left() > 0) stored_until_ = loaded_until_ = in.id<Index>();
   } else if (Session* const session = add_loaded(name.session, in)) {
     session->turn = in.take<std::uint64_t>();
     turns_ = std::max(turns_, session->turn);

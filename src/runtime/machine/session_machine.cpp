@@ -17,7 +17,6 @@
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack.hpp"
 #include "runtime/machine/stack_survey.hpp"
-#include "runtime/machine/timer_format.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 
 namespace keel {
@@ -46,6 +45,11 @@ struct SavedTable {
   Bytes bytes;
 };
 
+struct SavedState {
+  std::optional<SavedTable> table;
+  std::unique_ptr<SnapshotSource> rest;
+};
+
 // The head is written last, so that the table is not copied.
 Bytes save_with_head(const SessionTable& table, bool with_cache = true) {
   Bytes bytes(head_size);
@@ -61,132 +65,118 @@ Bytes save_with_head(const SessionTable& table, bool with_cache = true) {
   return bytes;
 }
 
-Result<Head> read_head(ByteView bytes) {
+std::optional<Head> read_head(ByteView bytes) {
   ByteReader in(bytes);
-  if (in.take<std::uint64_t>() != magic) {
-    return fail(ErrorCode::corrupt,
-                "the snapshot has no table of sessions: it was saved without a SessionMachine (`sessions`)");
-  }
-  if (bytes.size() < head_size) return fail(ErrorCode::corrupt, "the snapshot ends too early");
-  const auto found = in.take<std::uint32_t>();
-  if (found == 0 || found > std::to_underlying(SessionTable::Format::cached_replies)) {
-    return fail(ErrorCode::wrong_version, "the snapshot's table of sessions has format " + std::to_string(found) +
-                                              ", which this program cannot read");
-  }
-  const Head head{static_cast<SessionTable::Format>(found), in.take<std::uint64_t>(), in.take<std::uint64_t>()};
-  if (head.size > max_table_size) return fail(ErrorCode::corrupt, "the snapshot's table of sessions is too large");
-  return head;
+  if (bytes.size() < head_size || in.take<std::uint64_t>() != magic) return std::nullopt;
+  const auto format = in.take<std::uint32_t>();
+  const Head head{static_cast<SessionTable::Format>(format), in.take<std::uint64_t>(), in.take<std::uint64_t>()};
+  const bool is_known = format != 0 && format <= std::to_underlying(SessionTable::Format::cached_replies);
+  return is_known && head.size <= max_table_size ? std::optional(head) : std::nullopt;
 }
 
-void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<SavedTable> done) {
-  // A snapshot without sessions may be shorter than the head.
-  read_at_most(source, head_size, [source, done = std::move(done)](Result<Bytes> bytes) mutable {
-    const Result<Head> head = bytes ? read_head(*bytes) : std::unexpected(std::move(bytes).error());
-    if (!head) return done(std::unexpected(head.error()));
-    read_beginning(source, head->size, [head = *head, done = std::move(done)](Result<Bytes> table) mutable {
-      if (!table) return done(std::unexpected(std::move(table).error()));
-      if (wire::checksum_of(*table) != head.checksum)
-        return done(fail(ErrorCode::corrupt, "the snapshot's table of sessions does not match its checksum"));
-      done(SavedTable{head.format, std::move(*table)});
-    });
+// Bytes that only begin like a table are the state machine's own. Damage is found by the snapshot's own checksums.
+void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<SavedState> done) {
+  read_at_most(source, head_size, [source, done = std::move(done)](Result<Bytes> first) mutable {
+    if (!first) return done(std::unexpected(std::move(first).error()));
+    const std::optional<Head> head = read_head(*first);
+    if (!head) return done(SavedState{std::nullopt, put_back(std::move(*first), source)});
+    read_at_most(
+        source, head->size,
+        [source, head = *head, first = std::move(*first), done = std::move(done)](Result<Bytes> table) mutable {
+          if (!table) return done(std::unexpected(std::move(table).error()));
+          if (table->size() == head.size && wire::checksum_of(*table) == head.checksum)
+            return done(SavedState{SavedTable{head.format, std::move(*table)}, remainder_of(source)});
+          first.append_range(*table);
+          done(SavedState{std::nullopt, put_back(std::move(first), source)});
+        });
   });
 }
 
-// Passes on the timers, which come first, and then looks for the table.
-class WithSessions final : public SnapshotSource {
- public:
-  WithSessions(std::unique_ptr<SnapshotSource> snapshot, Bytes table)
-      : rest_(std::move(snapshot)), table_(std::move(table)) {}
-
-  void read(std::size_t max_bytes, Completion<Bytes> done) override {
-    if (table_.empty()) return rest_->read(max_bytes, std::move(done));
-    if (timer_bytes_left_.value_or(0) == 0) return look_ahead(max_bytes, std::move(done));
-    rest_->read(std::min<std::uint64_t>(max_bytes, timer_bytes_left_.value_or(0)),
-                [this, done = std::move(done)](Result<Bytes> piece) mutable {
-                  if (piece) timer_bytes_left_ = timer_bytes_left_.value_or(0) - piece->size();
-                  done(std::move(piece));
-                });
-  }
-
- private:
-  void look_ahead(std::size_t max_bytes, Completion<Bytes> done) {
-    static_assert(head_size >= timers_head_size);
-    read_at_most(rest_, head_size, [this, max_bytes, done = std::move(done)](Result<Bytes> head) mutable {
-      const Result<void> seen = head ? take_head(std::move(*head)) : std::unexpected(std::move(head).error());
-      seen ? read(max_bytes, std::move(done)) : done(std::unexpected(seen.error()));
-    });
-  }
-  Result<void> take_head(Bytes head) {
-    rest_ = put_back(head, std::move(rest_));
-    if (!timer_bytes_left_) {
-      KEEL_ASSIGN(timer_bytes_left_, size_of_timers(head));
-      return {};
-    }
-    Bytes table = std::exchange(table_, {});
-    if (ByteReader(head).take<std::uint64_t>() != magic) rest_ = prepend(std::move(table), std::move(rest_));
-    return {};
-  }
-
-  std::shared_ptr<SnapshotSource> rest_;
-  Bytes table_;                                    // empty once its place was reached
-  std::optional<std::uint64_t> timer_bytes_left_;  // unknown before the first read
-};
-
 }  // namespace
 
-std::unique_ptr<SnapshotSource> with_sessions(std::unique_ptr<SnapshotSource> snapshot, const SessionLimits& limits) {
-  return std::make_unique<WithSessions>(std::move(snapshot), save_with_head(SessionTable(limits)));
-}
+Bytes empty_sessions(const SessionLimits& limits) { return save_with_head(SessionTable(limits)); }
 
 bool begins_with_sessions(ByteView snapshot) {
-  if (snapshot.size() < head_size) return false;
-  const auto head = read_head(snapshot.first(head_size));
+  const auto head = read_head(snapshot);
+  if (!head) return false;
   const ByteView rest = snapshot.subspan(head_size);
-  return head && head->size <= rest.size() && wire::checksum_of(rest.first(head->size)) == head->checksum;
+  return head->size <= rest.size() && wire::checksum_of(rest.first(head->size)) == head->checksum;
 }
 
 Result<std::uint64_t> size_of_sessions(ByteView beginning) {
-  KEEL_ASSIGN(const auto head, read_head(beginning));
-  return head_size + head.size;
+  const auto head = read_head(beginning);
+  return head ? head_size + head->size : 0;
 }
 
 // No function of `inner` is called yet, because a machine that it wraps may be constructed later.
 SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
-    : ForwardingMachine(inner),
-      durable_(dynamic_cast<DurableMachine*>(&inner)),
-      table_(std::make_unique<SessionTable>(limits, durable_ != nullptr)) {}
+    : ForwardingMachine(inner), table_(std::make_shared<SessionTable>(limits)) {}
 
 SessionMachine::~SessionMachine() = default;
 
+void SessionMachine::add_by_default() {
+  is_default_ = true;
+  table_->stop_assuming_use();
+}
+
 MachineTraits SessionMachine::machine_traits() {
   MachineTraits traits = ForwardingMachine::machine_traits();
-  traits.parts.has_sessions_twice = std::exchange(traits.parts.has_sessions, true);
+  traits.parts.has_sessions_twice = std::exchange(traits.parts.sessions, table_.get()) != nullptr;
   return traits;
 }
 
+// A wrapper calls the DurableMachine itself, which then asks the table for its values. Release 0.6 has refused that, so
+// such a machine has no table yet.
+void SessionMachine::find_store() {
+  if (storing_ != Storing::unknown) return;
+  const MachineTraits inside = inner().machine_traits();
+  durable_ = describe_machine(inner(), inside).stores_values ? as_durable(inner(), inside) : nullptr;
+  storing_ = Storing::directly;
+  if (durable_ == nullptr) {
+    durable_ = inner().durable_part();
+    storing_ = durable_ == nullptr ? Storing::never : Storing::through_wrapper;
+  }
+  if (storing_ != Storing::never) table_->note_changes();
+  if (storing_ != Storing::through_wrapper) return;
+  durable_->session_table_ = table_;
+  table_->stop_assuming_use();
+}
+
 Index SessionMachine::applied() {
-  StackSurvey::report({.has_sessions = true});
+  StackSurvey::report({.sessions = table_.get()});
+  find_store();
   MachineTraits inside = inner().machine_traits();
   const StackSurvey survey(inside);
-  const Index applied = inner().applied();
-  StackSurvey::report({.has_sessions_twice = inside.parts.has_sessions});
-  const auto fits = check_use(describe_machine(inner(), inside), MachineUse::inside_sessions);
+  passed_ = inner().applied();
+  StackSurvey::report({.has_sessions_twice = inside.parts.sessions != nullptr});
+  const auto fits = check_use(describe_machine(inner(), inside),
+                              is_default_ ? MachineUse::inside_default_sessions : MachineUse::inside_sessions);
   if (!fits) throw std::logic_error(fits.error().message);
-  if (applied == Index(0)) return applied;
-  if (durable_ == nullptr) {
-    throw std::logic_error(
-        "after a restart this state machine has its state, but the table of sessions is lost: a SessionMachine needs "
-        "one that keeps its state in memory, or a DurableMachine");
-  }
+  if (passed_ == Index(0)) return passed_;
+  if (durable_ == nullptr && table_->is_in_use()) throw std::logic_error(lost_sessions_error().message);
+  if (durable_ == nullptr) return passed_;
   const auto values = durable_->stored_values();
   auto loaded = values ? check_unclaimed(*values, true) : std::unexpected(values.error());
   if (loaded) loaded = table_->load(*values);
   if (!loaded) throw std::runtime_error(loaded.error().message);  // the node does not start
-  table_->loaded_at(applied);
-  return applied;
+  table_->loaded_at(passed_);
+  return passed_;
 }
 
 void SessionMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  find_store();
+  const auto is_of_session = [](const Command& each) {
+    return each.kind == EntryKind::session || each.envelope.session != 0;
+  };
+  if (!table_->is_in_use() && std::ranges::none_of(commands, is_of_session)) {
+    table_->pass_by(commands);
+    return inner().apply(commands, up_to, std::move(done));
+  }
+  const auto needs_replies_at_once = [](const Command& each) {
+    return each.kind == EntryKind::session && each.format_level < format_with_cached_replies;
+  };
+  if (storing_ == Storing::through_wrapper && std::ranges::any_of(commands, needs_replies_at_once))
+    return done(std::unexpected(wrapped_store_error()));
   commands_ = commands;
   up_to_ = up_to;
   done_ = std::move(done);
@@ -202,7 +192,7 @@ void SessionMachine::resume() {
   do {
     collect();
     // A durable machine must also store what the table has answered by itself.
-    const bool is_stored = durable_ == nullptr || passed_ == up_to_;
+    const bool is_stored = passed_ == up_to_ || (durable_ == nullptr && !commands_.empty());
     if (collected_.empty() && is_stored) return std::exchange(done_, nullptr)(std::move(replies_));
     was_answered_ = false;
     is_asking_ = true;
@@ -233,11 +223,13 @@ void SessionMachine::collect() {
 void SessionMachine::apply_collected() {
   passed_ = next_ == commands_.size() ? up_to_ : commands_[next_ - 1].index;
   const auto taken = [this](Result<Replies> replies) { take(std::move(replies)); };
+  has_kept_ = false;
   try {
-    if (durable_ == nullptr) return inner().apply(collected_, passed_, taken);
-    durable_->apply_and_store(
-        collected_, passed_,
-        [this](Replies& replies) { return keep(replies) ? table_->take_changes() : DurableMachine::Values(); }, taken);
+    if (storing_ != Storing::directly) return inner().apply(collected_, passed_, taken);
+    const auto finish = [this](Replies& replies) {
+      return keep(replies) ? table_->take_changes(passed_) : DurableMachine::Values();
+    };
+    durable_->apply_and_store(collected_, passed_, finish, taken);
   } catch (...) {
     take(machine_threw());
   }
@@ -248,12 +240,12 @@ bool SessionMachine::keep(Replies& replies) {
   if (replies.size() != collected_.size()) return false;
   for (std::size_t i = 0; i < replies.size(); ++i)
     table_->keep(collected_[i], replies[i]);
-  return true;
+  return has_kept_ = true;
 }
 
 void SessionMachine::take(Result<Replies> replies) {
   if (!done_) return;  // the batch has already failed
-  if (replies && (durable_ == nullptr ? !keep(*replies) : replies->size() != collected_.size())) {
+  if (replies && (has_kept_ ? replies->size() != collected_.size() : !keep(*replies))) {
     replies = fail(ErrorCode::failed, "the state machine returned " + std::to_string(replies->size()) + " replies to " +
                                           std::to_string(collected_.size()) + " commands");
   }
@@ -266,7 +258,10 @@ void SessionMachine::take(Result<Replies> replies) {
 
 Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {
   const bool with_cache = !std::exchange(omits_replies_, false);
+  if (table_->is_ahead_of(passed_))
+    return fail(ErrorCode::overloaded, "the state machine has yet to apply the commands that a crash has interrupted");
   KEEL_ASSIGN(auto state, inner().snapshot());
+  if (!table_->is_in_use()) return state;
   return prepend(save_with_head(*table_, with_cache), std::move(state));
 }
 
@@ -283,19 +278,25 @@ void SessionMachine::compute_digest(Completion<StateDigest> done) {
   });
 }
 
+void SessionMachine::use_format_level(std::uint32_t level) {
+  table_->use_format_level(level);
+  inner().use_format_level(level);
+}
+
 std::string SessionMachine::session_terms() const { return table_->terms(); }
 
 const PassedOver* SessionMachine::commands_passed_over() const { return &table_->passed_over(); }
 
 void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
-  const std::shared_ptr<SnapshotSource> all = std::move(source);
-  read_table(all, [this, all, index, done = std::move(done)](Result<SavedTable> table) mutable {
-    auto loaded = table ? table_->load(table->bytes, table->format) : std::unexpected(std::move(table).error());
-    if (!loaded) return done(std::move(loaded));
+  find_store();
+  read_table(std::move(source), [this, index, done = std::move(done)](Result<SavedState> saved) mutable {
+    if (!saved) return done(std::unexpected(std::move(saved).error()));
+    table_->load_none();
+    if (auto loaded = saved->table ? table_->load(saved->table->bytes, saved->table->format) : Result<void>(); !loaded)
+      return done(std::move(loaded));
     table_->loaded_at(index);
-    auto rest = remainder_of(all);
-    if (durable_ == nullptr) return inner().restore(std::move(rest), index, std::move(done));
-    durable_->restore_and_store(std::move(rest), index, table_->all_values(), std::move(done));
+    if (storing_ != Storing::directly) return inner().restore(std::move(saved->rest), index, std::move(done));
+    durable_->restore_and_store(std::move(saved->rest), index, table_->all_values(), std::move(done));
   });
 }
 

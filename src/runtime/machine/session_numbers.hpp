@@ -15,6 +15,10 @@ namespace keel {
 // the request for order needs no format level.
 inline constexpr std::uint64_t first_ordered_number = std::uint64_t{1} << 47;
 
+// A full disk refuses a new session sooner than a command that frees space. So a caller whose session is refused offers
+// its commands without one, and with this sequence. The leader accepts such a command only while it refuses ordinary ones.
+inline constexpr std::uint64_t only_to_free_space = UINT64_MAX;
+
 // The parts of an Envelope::sequence.
 class SessionSequence {
  public:

@@ -42,6 +42,7 @@ class SessionOrder {
     return last_ticket_;
   }
   [[nodiscard]] bool empty() const { return size_ == 0; }
+  [[nodiscard]] Ticket last_ticket() const { return last_ticket_; }
   [[nodiscard]] bool has_sent() const { return in_flight_ > 0; }
   [[nodiscard]] bool has_unsent() const { return size_ > in_flight_; }
   [[nodiscard]] bool is_oldest(Ticket ticket) const { return !empty() && slots_.front().ticket == ticket; }
@@ -57,6 +58,13 @@ class SessionOrder {
       if (slots_[place].state == State::unsent) tickets.push_back(slots_[place].ticket);
     }
     return tickets;
+  }
+  // The oldest of them that has this ticket or a later one.
+  [[nodiscard]] std::optional<Ticket> first_unsent(Ticket from) const {
+    for (std::size_t place = place_of(from); place < slots_.size(); ++place) {
+      if (slots_[place].state == State::unsent) return slots_[place].ticket;
+    }
+    return std::nullopt;
   }
   [[nodiscard]] Call& at(Ticket ticket) { return slots_[place_of(ticket)].call; }
 

@@ -2,7 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
+#include <vector>
 
 #include "keel/base/error.hpp"
 #include "keel/base/payload.hpp"
@@ -12,12 +12,11 @@ namespace keel {
 
 inline constexpr std::size_t sessions_head_size = 28;
 
-// How many bytes a SessionMachine has put before the snapshot of its inner machine. `beginning` has the first
-// `sessions_head_size` of them. Errors: `corrupt`, `wrong_version`.
+// How many bytes a SessionMachine has put before the snapshot of its inner machine; 0 if none. `beginning` has the first
+// `sessions_head_size` bytes, or all if there are fewer.
 [[nodiscard]] Result<std::uint64_t> size_of_sessions(ByteView beginning);
 
-// A whole snapshot, with an empty table of sessions unless it has a table already.
-[[nodiscard]] std::unique_ptr<SnapshotSource> with_sessions(std::unique_ptr<SnapshotSource> snapshot,
-                                                            const SessionLimits& limits);
+// Those bytes for a table without a session.
+[[nodiscard]] std::vector<std::byte> empty_sessions(const SessionLimits& limits);
 
 }  // namespace keel

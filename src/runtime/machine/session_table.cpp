@@ -49,7 +49,7 @@ Result<Reply> session_reply(Reply reply) {
     case Verdict::reply_lost:
       return fail(ErrorCode::reply_lost,
                   "the command was applied, but its first answer was lost, and its reply is no longer kept "
-                  "(`SessionLimits::reply_bytes`): do not submit it again");
+                  "(after a crash, or above `SessionLimits::reply_bytes`): do not submit it again");
   }
   return std::unexpected(no_sessions_error());
 }
@@ -74,11 +74,54 @@ bool SessionTable::must_wait(const Command& command) {
          session->replies.find(number) == nullptr;
 }
 
+void SessionTable::stop_assuming_use() {
+  Use assumed = Use::assumed;
+  use_.compare_exchange_strong(assumed, Use::unused);
+}
+
+// From level 5 on, replicas may differ in their options, so only the contents say whether a table is in use.
+void SessionTable::use_format_level(std::uint32_t level) {
+  if (level < format_with_default_sessions || caches_replies() || !is_in_use()) return;
+  if (sessions_.empty() && !replicated_.contains_any()) use_ = Use::unused;
+}
+
+// What an unused table has noted depends on the replica's restarts and options, so it begins anew.
+void SessionTable::take_into_use(std::uint32_t format_level) {
+  const bool was_unused = use_.exchange(Use::used) == Use::unused;
+  is_head_changed_ = true;
+  if (format_level < format_with_cached_replies) return;
+  format_ = Format::cached_replies;
+  block_ = 0;
+  if (!was_unused) return;
+  limits_ = own_limits_;
+  replicated_.clear();
+  replicated_.forget(Index(1));
+}
+
+void SessionTable::begin_replicating_at(const Command& command) {
+  if (is_replicating_ || command.format_level < format_with_directories || command.index <= Index(1)) return;
+  is_replicating_ = true;
+  replicated_.forget(command.index.previous());
+}
+
+// A replica that replays the log without the option `sessions` must come to the same table as those that had it.
+void SessionTable::pass_by(std::span<const Command> commands) {
+  for (auto each = commands.begin(); each != commands.end() && !is_replicating_; ++each)
+    begin_replicating_at(*each);
+}
+
+// The table has this command already.
+std::optional<Reply> SessionTable::answer_again(const Command& command) {
+  if (command.kind == EntryKind::session || passed_over_.contains(command.index)) return Reply();
+  foreign_until_ = command.index;  // no caller waits for the reply
+  return std::nullopt;
+}
+
 std::optional<Reply> SessionTable::answer(const Command& command) {
-  if (!is_replicating_ && command.format_level >= format_with_directories && command.index > Index(1)) {
-    is_replicating_ = true;
-    replicated_.forget(command.index.previous());
-  }
+  if (command.index <= loaded_until_) return answer_again(command);
+  answered_until_ = command.index;
+  use_format_level(command.format_level);
+  begin_replicating_at(command);
   std::optional<Reply> reply = find_answer(command);
   if (!reply || command.kind == EntryKind::session) return reply;
   passed_over_.add(command.index);
@@ -88,7 +131,7 @@ std::optional<Reply> SessionTable::answer(const Command& command) {
 
 void SessionTable::loaded_at(Index index) {
   passed_over_.assign(replicated_);
-  if (!is_replicating_) passed_over_.forget(index);
+  if (!is_replicating_ && is_in_use()) passed_over_.forget(index);
 }
 
 // Only the entries of sessions change the format, because a timer that does not fire reaches only some replicas' tables.
@@ -96,10 +139,12 @@ std::optional<Reply> SessionTable::find_answer(const Command& command) {
   if (begins_block(command)) begin_block(block_of(command.index));
   const std::uint64_t id = command.envelope.session;
   if (id == 0 && command.kind != EntryKind::session) return std::nullopt;
-  if (command.format_level >= format_with_cached_replies && !caches_replies()) {
-    format_ = Format::cached_replies;
-    is_head_changed_ = true;
+  const bool is_level_five = command.format_level >= format_with_cached_replies;
+  if (!is_level_five && !is_in_use() && command.kind != EntryKind::session) {  // a program's own kind of session
+    foreign_until_ = command.index;
+    return std::nullopt;
   }
+  if (use_ != Use::used || (is_level_five && !caches_replies())) take_into_use(command.format_level);
   if (id == 0 && command.format_level >= format_with_directories) adopt(command.bytes);
   drop_idle(command.time());
   if (id == 0) return open(command);
@@ -153,7 +198,7 @@ std::optional<Reply> SessionTable::answer_in(Session& session, SessionSequence s
 }
 
 void SessionTable::keep(const Command& command, Reply& reply) {
-  if (command.envelope.session == 0) return;
+  if (command.envelope.session == 0 || command.index <= foreign_until_) return;
   KEEL_ASSERT(outstanding_ > 0, "each reply belongs to a command that `answer` has let through");
   --outstanding_;
   reply.push_back(static_cast<char>(Verdict::applied));

@@ -1,9 +1,11 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -20,6 +22,9 @@ namespace keel {
 // size of their replies, and all members must execute the same commands.
 inline constexpr std::uint32_t format_with_cached_replies = 5;
 
+// From this level on, every member has a table, so any caller may open a session.
+inline constexpr std::uint32_t format_with_default_sessions = 5;
+
 // Below that level, the log is divided into blocks of this many entries. The first command in each block may change the
 // table of sessions, whether the command has a session or not.
 inline constexpr std::uint64_t entries_per_session_block = 256;
@@ -28,21 +33,34 @@ inline constexpr std::uint64_t entries_per_session_block = 256;
 // however the log is divided into batches. Replies decide nothing, and are in no digest: each node keeps as many as its
 // limit allows.
 //
+// A table that is not in use adds nothing to snapshots, digests or stored values, so the data of a cluster without
+// sessions stays as it is. The first entry of a session takes it into use. Release 0.6 also stores the empty table of a
+// program that sets `sessions`. So below format level 5, such a table is assumed to be in use unless the data shows
+// otherwise.
+//
 // For each command in order, call `answer`, and if that returns nothing, `keep`. Several commands may be answered before
 // their replies are kept, as long as `must_wait` is false.
 class SessionTable {
  public:
-  // `is_durable`: notes what changes, for `take_changes`.
-  explicit SessionTable(const SessionLimits& limits, bool is_durable = false)
-      : own_limits_(limits), limits_(limits), is_durable_(is_durable) {}
+  // The table is assumed to be in use.
+  explicit SessionTable(const SessionLimits& limits) : own_limits_(limits), limits_(limits) {}
   SessionTable(const SessionTable&) = delete;
   SessionTable& operator=(const SessionTable&) = delete;
+
+  // The next two are safe from any thread.
+  [[nodiscard]] bool is_in_use() const { return use_ != Use::unused; }
+  // Changes nothing once the table has seen a session.
+  void stop_assuming_use();
+  // The cluster's level at the last applied entry.
+  void use_format_level(std::uint32_t level);
 
   // Whether the answer to this command depends on replies that were not kept yet.
   [[nodiscard]] bool must_wait(const Command& command);
   // Returns the reply if the table answers the command itself, or nullopt if the state machine must execute the
   // command.
   std::optional<Reply> answer(const Command& command);
+  // In place of both, for commands without a session while the table is not in use.
+  void pass_by(std::span<const Command> commands);
   // Keeps the state machine's reply, and changes it to what the caller gets.
   void keep(const Command& command, Reply& reply);
 
@@ -55,6 +73,8 @@ class SessionTable {
   [[nodiscard]] const PassedOver& passed_over() const { return passed_over_; }
   // Call this after `load`, with the last entry that the loaded state has.
   void loaded_at(Index index);
+  // In place of `load`, for a state without a table.
+  void load_none();
 
   // How a table is saved. The numbers are stored.
   enum class Format : std::uint8_t { replicated_replies = 1, cached_replies = 2 };
@@ -64,15 +84,21 @@ class SessionTable {
   Result<void> load(ByteView bytes, Format format);
 
   // The table as values for a DurableMachine, of which a command changes few. `all_values` is for a table that is new or
-  // was just loaded from a snapshot, and `take_changes` then returns the values that have changed since the last call. A
-  // removed value is empty.
+  // was just loaded from a snapshot. After `note_changes`, `take_changes` returns the values that have changed since the
+  // last call. A removed value is empty.
+  //
+  // `up_to` is the last entry of the transaction. A wrapper may divide a batch into several transactions, and the table
+  // is then stored ahead of the state. After a restart, it lets the commands in between through again.
   DurableMachine::Values all_values();
-  DurableMachine::Values take_changes();
+  void note_changes() { is_durable_ = true; }
+  DurableMachine::Values take_changes(Index up_to);
+  [[nodiscard]] bool is_ahead_of(Index applied) const { return applied < loaded_until_; }
   Result<void> load(const DurableMachine::Values& values);
   // Whether this is the name of the value that every stored table has.
   [[nodiscard]] static bool is_head(std::string_view name);
 
  private:
+  enum class Use : std::uint8_t { unused, assumed, used };
   struct Session {
     std::uint64_t id;
     WallTime used;           // the time of its last command
@@ -87,6 +113,9 @@ class SessionTable {
   [[nodiscard]] bool begins_block(const Command& command) const;
   [[nodiscard]] Sessions::iterator find(std::uint64_t id);
   std::optional<Reply> find_answer(const Command& command);
+  std::optional<Reply> answer_again(const Command& command);
+  void begin_replicating_at(const Command& command);
+  void take_into_use(std::uint32_t format_level);
   void adopt(ByteView payload);
   Reply open(const Command& command);
   std::optional<Reply> answer_in(Session& session, SessionSequence sequence);
@@ -110,7 +139,7 @@ class SessionTable {
 
   const SessionLimits own_limits_;  // this replica's option
   SessionLimits limits_;            // the limits in force
-  const bool is_durable_;
+  std::atomic<Use> use_ = Use::assumed;
   Format format_ = Format::replicated_replies;
   Sessions sessions_;  // least recently used first
   std::unordered_map<std::uint64_t, Sessions::iterator> by_id_;
@@ -118,9 +147,14 @@ class SessionTable {
   std::uint64_t block_ = 0;      // of the last command; see begin_block
   std::size_t outstanding_ = 0;  // commands whose replies were not kept yet
   std::uint64_t turns_ = 0;
+  Index foreign_until_;  // the commands up to here have no session of this table, whatever their envelopes say
 
   // What a DurableMachine has yet to store.
+  bool is_durable_ = false;
   bool is_head_changed_ = true;
+  Index answered_until_;
+  Index stored_until_;                  // `answered_until_` if the table is stored ahead of the state, and otherwise 0
+  Index loaded_until_;                  // the same at the start
   std::vector<std::uint64_t> changed_;  // ids, also of sessions that were dropped since
   DurableMachine::Values removed_;      // of those sessions
 

@@ -43,9 +43,8 @@ void SimpleMachine::restore(std::unique_ptr<SnapshotSource> source, Index, Compl
         // A lenient `load` would mistake the table of sessions for its state, and later snapshots would replace the
         // good ones.
         if (read && begins_with_sessions(as_bytes(*state))) {
-          read = fail(
-              ErrorCode::wrong_version,
-              "the snapshot was saved with a SessionMachine (`sessions`), and this state machine runs without one");
+          read = fail(ErrorCode::wrong_version,
+                      "the snapshot was saved with sessions, and this state machine runs without them");
         }
         if (read && !load(*state)) {
           read = fail(ErrorCode::corrupt,

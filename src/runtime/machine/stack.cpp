@@ -14,7 +14,8 @@ DurableMachine* as_durable(StateMachine& machine, const MachineTraits& traits) {
 
 MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits) {
   DurableMachine* const durable = machine.durable_part();  // a wrapper may pass this on, but not the traits
-  MachineStack is{.has_sessions = traits.parts.has_sessions || has_sessions(machine),
+  MachineStack is{.has_sessions = traits.parts.sessions != nullptr || has_sessions(machine),
+                  .sessions = traits.parts.sessions,
                   .has_sessions_twice = traits.parts.has_sessions_twice,
                   .has_recipes = traits.parts.recipes != nullptr,
                   .recipes = traits.parts.recipes,
@@ -28,7 +29,8 @@ MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits
                   .has_database = traits.parts.database != nullptr ||
                                   (durable != nullptr && durable->machine_traits().parts.database != nullptr)};
   const std::size_t own_wrappers = traits.parts.workers.size() + traits.parts.host_wrappers +
-                                   (traits.parts.has_sessions ? 1u : 0u) + (traits.parts.recipes != nullptr ? 1u : 0u);
+                                   (traits.parts.sessions != nullptr ? 1u : 0u) +
+                                   (traits.parts.recipes != nullptr ? 1u : 0u);
   is.extends_schema = traits.parts.is_derived || traits.parts.wrapped.size() > own_wrappers;
   is.schema = traits.parts.schema;
   is.has_threads = !traits.parts.workers.empty();
@@ -36,6 +38,7 @@ MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits
   is.lacks_sessions = !is.has_sessions && (passes_hooks || is.has_database);
   // A speculative machine would have timers for some commands only, and not for the same ones on every node.
   is.offers_timers = passes_hooks && !is.is_speculative;
+  is.takes_sessions = is.offers_timers && !is.has_sessions;
   is.may_be_on_disk = is.has_durable_part || !is.is_in_memory;
   is.records_results = traits.records_results && is.offers_timers && (is.is_in_memory || is.has_database);
   KEEL_ASSERT(!traits.parts.is_range || (is.is_flushable && is.has_durable_part), "no wrapper hides a range's disk");
@@ -50,13 +53,21 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
     const char* message;
   };
   const bool is_group = use == group || use == group_with_sessions;
+  const bool is_inside_sessions = use == inside_sessions || use == inside_default_sessions;
   const bool is_plain = machine.is_in_memory && !machine.is_speculative;
   const Refusal refusals[] = {
       {use == replica_with_sessions && machine.has_sessions, ErrorCode::invalid,
        "`ReplicaOptions::sessions` is set, and the state machine has a SessionMachine already: leave out one of them"},
-      {use == exactly_once && !machine.has_sessions, ErrorCode::invalid,
-       "`ReplicaOptions::exactly_once` needs sessions: set `ReplicaOptions::sessions` on every replica; a cluster that "
-       "has data gets them through a backup and a restore"},
+      {use == exactly_once && !machine.has_sessions && machine.is_speculative, ErrorCode::invalid,
+       "a SpeculativeMachine executes a command before Keel knows whether it is a repetition: set `exactly_once` to "
+       "false"},
+      {use == exactly_once && !machine.has_sessions && !machine.takes_sessions, ErrorCode::invalid,
+       "Keel cannot apply each command exactly once, because it does not know where this state machine keeps its "
+       "state: let `state_is_in_memory` return true, or derive the machine from DurableMachine and each wrapper from "
+       "ForwardingMachine, or set `exactly_once` to false"},
+      {use == inside_default_sessions && machine.has_sessions, ErrorCode::invalid,
+       "a wrapper hides a SessionMachine: derive the wrapper from ForwardingMachine, or leave the SessionMachine out, "
+       "because Keel adds one"},
       {use == query_threads && (machine.has_database || machine.is_speculative || machine.has_threads),
        ErrorCode::invalid,
        "`ReplicaOptions::query_threads` does not work with a database store, a SpeculativeMachine or a ThreadedMachine "
@@ -65,11 +76,9 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
       // start is not refused, because stored snapshots may have both tables.
       {(use == session || use == exactly_once) && machine.has_sessions_twice, ErrorCode::unsupported,
        "sessions do not work, because the state machine has two SessionMachines, or one and the option `sessions`"},
-      {use == inside_sessions && (machine.has_durable_part || machine.has_database) && !machine.stores_values,
-       ErrorCode::invalid,
-       "a wrapper is between the SessionMachine and the DurableMachine, so the table of sessions would not be stored "
-       "and this replica could not restart: put the SessionMachine directly around the store, and the wrapper around "
-       "the SessionMachine"},
+      {is_inside_sessions && machine.has_database && !machine.has_durable_part, ErrorCode::invalid,
+       "a wrapper hides the database store, so the table of sessions would not be stored: derive the wrapper from "
+       "ForwardingMachine"},
       {use == inside_recipes && machine.has_sessions, ErrorCode::invalid,
        "a SessionMachine is inside the RecipeMachine: put it around the RecipeMachine"},
       {use == inside_recipes && !is_plain, ErrorCode::invalid,
@@ -87,8 +96,7 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
       {use == split && !machine.is_splittable, ErrorCode::unsupported,
        "the group's state machine cannot be split: derive it from keel::Splittable too"},
       {use == split && (!is_plain || machine.has_sessions), ErrorCode::unsupported,
-       "only a state machine in memory can be split, without speculation or a SessionMachine of its own (use "
-       "HostOptions::sessions)"},
+       "only a state machine in memory can be split, without speculation or a SessionMachine of its own"},
   };
   for (const Refusal& refusal : refusals) {
     if (refusal.applies) return fail(refusal.code, refusal.message);
@@ -96,24 +104,34 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
   return {};
 }
 
+Error sessions_need_level_error() {
+  return {ErrorCode::wrong_version,
+          "this cluster has no sessions below format level 5: upgrade every member, and run `keelctl settings "
+          "format_level=5`"};
+}
+
 Error no_sessions_error() {
   return {ErrorCode::unsupported,
-          "the state machine has no sessions: open every replica with `ReplicaOptions::sessions`, which adds a "
-          "SessionMachine; a cluster that has data gets them through a backup and a restore"};
+          "there are no sessions for this state machine: it must be a DurableMachine or keep its state in memory, and "
+          "must not be speculative"};
 }
 
 Error missing_sessions_error() {
   return {ErrorCode::invalid,
           "this replica's state was built with sessions, and its state machine has none, so repeated commands would be "
-          "applied twice: put a SessionMachine around it, or set `ReplicaOptions::sessions` on every replica (for "
-          "groups, that of HostOptions)"};
+          "applied twice: run the same kind of machine on every replica, with `sessions` if it is speculative"};
 }
 
-Error added_sessions_error() {
+Error lost_sessions_error() {
   return {ErrorCode::invalid,
-          "this replica's snapshot was saved without a SessionMachine (`sessions`), and its state machine now has one: "
-          "start it without; to add sessions, restore a backup with `ReplicaOptions::sessions` or `keelctl restore "
-          "--add-sessions`"};
+          "after a restart this state machine has its state, but the table of sessions is lost: it must keep its state "
+          "in memory, or be a DurableMachine that stores the values that it gets"};
+}
+
+Error wrapped_store_error() {
+  return {ErrorCode::invalid,
+          "a wrapper is between the SessionMachine and the DurableMachine, and the log has sessions from below format "
+          "level 5: put a SessionMachine directly around the store, and the wrapper around the SessionMachine"};
 }
 
 Error missing_timers_error() {

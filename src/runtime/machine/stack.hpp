@@ -17,6 +17,7 @@ namespace keel {
 // A machine's traits, and the answers of its other constant functions.
 struct MachineStack {
   bool has_sessions = false;
+  SessionTable* sessions = nullptr;  // also null if a wrapper hides the table
   bool has_sessions_twice = false;
   bool has_recipes = false;
   const detail::RecipeReporter* recipes = nullptr;
@@ -36,6 +37,7 @@ struct MachineStack {
 
   // These follow from the above.
   bool lacks_sessions = false;  // not set if a wrapper may hide them, or the program may have sessions of its own
+  bool takes_sessions = false;  // Keel puts a SessionMachine around it, whatever the options are
   bool offers_timers = false;
   bool may_be_on_disk = false;
   bool records_results = false;
@@ -47,8 +49,9 @@ enum class MachineUse : std::uint8_t {
   replica_with_sessions,  // ReplicaOptions::sessions
   exactly_once,           // without that option
   query_threads,
-  inside_sessions,  // any SessionMachine
-  session,          // that a caller opens or uses
+  inside_sessions,  // a SessionMachine that the program has asked for
+  inside_default_sessions,
+  session,  // that a caller opens or uses
   inside_recipes,
   group,
   group_with_sessions,
@@ -59,10 +62,16 @@ enum class MachineUse : std::uint8_t {
 // Errors: `invalid`, `unsupported`.
 [[nodiscard]] Result<void> check_use(const MachineStack& machine, MachineUse use);
 
+// Whether a cluster whose machine has a table of sessions may use it. One that had no sessions goes on without them
+// below format level 5, because members of release 0.6 would take their entries for commands.
+enum class SessionSupport : std::uint8_t { yes, not_known_yet, no };
+[[nodiscard]] Error sessions_need_level_error();
+
 // The errors of a wrong stack. Each says what to do.
 [[nodiscard]] Error no_sessions_error();
 [[nodiscard]] Error missing_sessions_error();
-[[nodiscard]] Error added_sessions_error();
+[[nodiscard]] Error lost_sessions_error();
+[[nodiscard]] Error wrapped_store_error();
 [[nodiscard]] Error missing_timers_error();
 
 // Checks the values of a DurableMachine that no part has taken as its own. Error: `invalid`.

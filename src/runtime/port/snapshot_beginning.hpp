@@ -3,7 +3,7 @@
 //
 //   timers          only if there are any       TimerMachine
 //   the last split  only in a group of a Host   SplitMachine
-//   sessions        only with sessions          SessionMachine
+//   sessions        only once they were used    SessionMachine
 //   recipes         only once they were used    RecipeMachine
 //   the state       of the user's machine
 #pragma once

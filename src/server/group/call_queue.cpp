@@ -6,6 +6,7 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/timeout.hpp"
 #include "keel/port/call_options.hpp"
+#include "node/node_internals.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/group/command_batch.hpp"
 #include "server/group/queued_call.hpp"
@@ -234,14 +235,20 @@ void CallQueue::open_session(Completion<std::shared_ptr<Session>> done) {
   post([this, done = std::move(done)]() mutable {
     if (closed_) return done(fail(ErrorCode::stopping, "this replica is closed"));
     if (!has_sessions_) return done(std::unexpected(no_sessions_error()));
+    if (lacks_sessions()) return done(fail(ErrorCode::unsupported, sessions_need_level_error().message));
     done(std::make_shared<Session>(*this));
   });
 }
 
+bool CallQueue::lacks_sessions() const {
+  return !is_stopped_ && NodeInternals::session_support(*node_) == SessionSupport::no;
+}
+
 // Commands that were admitted before `close` may start after it, and must join those that still wait.
 std::shared_ptr<CallQueue::Session> CallQueue::shared_session() {
+  if (!is_exactly_once_ || lacks_sessions()) return nullptr;
   std::shared_ptr<Session> session = shared_session_.lock();
-  if (session != nullptr || !is_exactly_once_) return session;
+  if (session != nullptr) return session;
   shared_session_ = session = std::make_shared<Session>(*this);
   if (!closed_) kept_session_ = session;
   return session;

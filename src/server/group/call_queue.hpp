@@ -44,7 +44,6 @@ class CallQueue {
   void run_queries_on(StateMachine& machine) { machine_ = &machine; }
   // On the executor. `task` runs whenever calls that came together have been passed to the node.
   void after_each_batch(std::function<void()> task) { batcher_->after_each_batch(std::move(task)); }
-  [[nodiscard]] bool has_sessions() const { return has_sessions_; }
 
   // The following calls are safe from any thread. They are documented at keel::Replica.
   // With `answers`, which must outlive the queue's calls, `done` is passed there instead of being called.
@@ -107,8 +106,10 @@ class CallQueue {
   // Takes over an admitted command from a batch. `failure` is what the node has answered; null if it was not asked.
   void continue_alone(std::string_view command, Instant deadline, Completion<Applied>&& done, Answers* answers,
                       Context&& context, std::optional<Term> expected_term, Error* failure);
-  // On the executor. The session of ReplicaOptions::exactly_once; null without that option.
+  // On the executor. The session of ReplicaOptions::exactly_once; null without that option, or if the cluster
+  // has no sessions.
   [[nodiscard]] std::shared_ptr<Session> shared_session();
+  [[nodiscard]] bool lacks_sessions() const;
   // Leaves `done` empty.
   static void deliver(Completion<Applied>& done, Answers* answers, Result<Applied>&& result);
 

@@ -48,6 +48,8 @@ class CallQueue::CommandBatch {
   [[nodiscard]] const Context& context(std::size_t place) const { return slots_[place].context; }
   [[nodiscard]] const std::optional<Term>& expected_term() const { return expected_term_; }
   void answer(std::size_t place, Result<Applied>&& result);
+  // The command goes on alone, without a session. `failure` is what the node has answered; null if it was not asked.
+  void detach(const std::shared_ptr<CommandBatch>& self, std::size_t place, Error* failure);
 
  private:
   struct Slot {
@@ -62,7 +64,6 @@ class CallQueue::CommandBatch {
 
   void start(const std::shared_ptr<CommandBatch>& self);
   void end(std::size_t place, Result<Applied>&& result);
-  void detach(const std::shared_ptr<CommandBatch>& self, std::size_t place, Error* failure);
 
   CallQueue& queue_;
   std::vector<Slot> slots_;

@@ -27,15 +27,6 @@ GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
   return parts.genesis->cluster_id() == parts.identity.cluster ? GenesisFit::same : GenesisFit::other;
 }
 
-// A node without a snapshot may gain sessions. But its first session stops each member that has none yet, and members do
-// not tell each other whether they have them. A node with a snapshot has got its sessions from a restore.
-Result<void> check_first_session(const Node& node) {
-  if (node.raft().configurations().current()->members.size() == 1 || node.status().snapshot != Index()) return {};
-  return fail(ErrorCode::invalid,
-              "this replica last ran without sessions, and with `exactly_once` it would stop each member that still "
-              "does: first start every member with `sessions` alone, and then add `exactly_once`");
-}
-
 }  // namespace
 
 Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
@@ -43,9 +34,7 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   closing_snapshot_time_ = options.closing_snapshot_time;
   const StateMachine& machine = parts.machine;
   Disk& disk = parts.disk;
-  const bool shares_new_sessions = options.exactly_once && stored_notes(disk, options).stack.lacks_sessions;
   Result<void> started = start_node(options, settings, std::move(parts));
-  if (started && shares_new_sessions) started = check_first_session(*node_);
   if (started && options.join_through.empty() && !node_->status().is_joining)
     started = check_members(node_->raft(), options);
   if (started) started = check_same_floor(*node_->raft().genesis(), options);

@@ -9,9 +9,8 @@
 namespace keel {
 
 Result<MachineLayers::Wanted> layers_for(const ReplicaOptions& options, StateMachine& machine) {
-  const auto check = [&](MachineUse use) {
-    return check_use(describe_machine(machine, machine.machine_traits()), use);
-  };
+  const MachineStack stack = describe_machine(machine, machine.machine_traits());
+  const auto check = [&](MachineUse use) { return check_use(stack, use); };
   if (options.query_threads > MachineLayers::most_query_threads) {
     return fail(ErrorCode::invalid, fmt::format("`ReplicaOptions::query_threads` is {}, and must be at most {}",
                                                 options.query_threads, MachineLayers::most_query_threads));
@@ -21,6 +20,7 @@ Result<MachineLayers::Wanted> layers_for(const ReplicaOptions& options, StateMac
   if (options.exactly_once && !options.sessions) KEEL_TRY(check(MachineUse::exactly_once));
   KEEL_TRY(MachineAdmission::check_before_start(machine, machine.machine_traits()));
   return MachineLayers::Wanted{.thread = options.machine_thread || options.query_threads > 0,
+                               .takes_sessions = stack.takes_sessions,
                                .sessions = options.sessions,
                                .query_threads = options.query_threads};
 }

@@ -40,7 +40,8 @@ CallQueue::Session::~Session() {
 
 void CallQueue::SessionLine::close() {
   KEEL_ASSERT(order_.empty(), "each command holds its session");
-  if (id_ != 0 && !queue_.is_stopped_) queue_.node_->submit({}, {.kind = EntryKind::session, .session = id_}, {});
+  if (id_ != 0 && !queue_.is_stopped_ && !queue_.node_->raft().is_asleep())
+    queue_.node_->submit({}, {.kind = EntryKind::session, .session = id_}, {});
   std::erase(queue_.lines_, shared_from_this());
 }
 
@@ -151,6 +152,8 @@ void CallQueue::SessionLine::opened(Result<Applied> result) {
     });
     id_ = session_id_in(result->reply);
     refusal_.reset();
+  } else if (result.error().code == ErrorCode::wrong_version) {
+    go_on_without_sessions();
   } else {
     Error why = std::move(result).error();
     why.message = "cannot open a session: " + why.message;
@@ -162,6 +165,22 @@ void CallQueue::SessionLine::opened(Result<Applied> result) {
   }
   is_opening_ = false;
   proceed();
+}
+
+// The commands have waited until it was known that the cluster has no sessions. Only a caller that has asked for a session
+// of its own is refused.
+void CallQueue::SessionLine::go_on_without_sessions() {
+  const std::shared_ptr<Session> shared = queue_.shared_session_.lock();
+  const bool is_shared = shared != nullptr && &shared->line() == this;
+  end_unsent([&](Ticket, const Waiting& command) -> std::optional<Error> {
+    if (is_shared && !command.is_uncertain) return std::nullopt;
+    return Error{ErrorCode::unsupported, sessions_need_level_error().message};
+  });
+  for (const Ticket ticket : order_.unsent()) {
+    if (!order_.is_unsent(ticket)) continue;
+    const Waiting command = order_.end(ticket, /*is_answered=*/false);
+    call_back([&] { command.batch->detach(command.batch, command.place, nullptr); });
+  }
 }
 
 // A full disk refuses a new session sooner than a command that frees space, and the caller has no other way to submit
@@ -180,7 +199,8 @@ void CallQueue::SessionLine::free_space_without_session() {
   const auto found = std::ranges::find_if(unsent, frees_space);
   if (found == unsent.end() || queue_.is_stopped_) return;
   without_session_ = *found;
-  submit(order_.at(*found), 0, 0, [this](Result<Applied>&& result) { ended_without_session(std::move(result)); });
+  submit(order_.at(*found), 0, only_to_free_space,
+         [this](Result<Applied>&& result) { ended_without_session(std::move(result)); });
 }
 
 void CallQueue::SessionLine::ended_without_session(Result<Applied> result) {
@@ -247,11 +267,18 @@ void CallQueue::SessionLine::end_unsent(Why why) {
   }
 }
 
-// An exception of the caller's callback goes to the loop, and must not hold up the other commands.
 void CallQueue::SessionLine::give_up(Ticket ticket, Error why) {
   const Waiting command = order_.end(ticket, /*is_answered=*/false);
-  try {
+  call_back([&] {
     command.batch->answer(command.place, std::unexpected(final_session_error(std::move(why), command.is_uncertain)));
+  });
+}
+
+// An exception of the caller's callback goes to the loop, and must not hold up the other commands.
+template <class Answer>
+void CallQueue::SessionLine::call_back(Answer answer) {
+  try {
+    answer();
   } catch (...) {
     queue_.executor_.post([thrown = std::current_exception()] { std::rethrow_exception(thrown); });
   }

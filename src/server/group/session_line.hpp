@@ -21,8 +21,8 @@ class CallQueue::SessionLine : public std::enable_shared_from_this<SessionLine> 
   void add(const std::shared_ptr<CommandBatch>& batch);
   // Answers the commands that the node does not hold, after the queue has stopped.
   void stop();
-  // Closes the session, which has no commands any more, and leaves the queue. If there is no leader now, the session
-  // expires by itself.
+  // Closes the session, which has no commands any more, and leaves the queue. If there is no leader now, or the
+  // group sleeps, the session expires by itself.
   void close();
 
  private:
@@ -46,6 +46,7 @@ class CallQueue::SessionLine : public std::enable_shared_from_this<SessionLine> 
   [[nodiscard]] Error timeout_error() const;
   void open();
   void opened(Result<Applied> result);
+  void go_on_without_sessions();
   void free_space_without_session();
   void ended_without_session(Result<Applied> result);
   void pause(Error why);
@@ -55,6 +56,8 @@ class CallQueue::SessionLine : public std::enable_shared_from_this<SessionLine> 
   template <class Why>
   void end_unsent(Why why);
   void give_up(Ticket ticket, Error why);
+  template <class Answer>
+  void call_back(Answer answer);
 
   CallQueue& queue_;
   SessionOrder<Waiting> order_;

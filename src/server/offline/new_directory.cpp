@@ -6,10 +6,7 @@
 
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
-#include "core/wire/checksum.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
-#include "runtime/machine/session_snapshot.hpp"
-#include "runtime/port/function_source.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/replay.hpp"
 
@@ -40,17 +37,6 @@ Result<void> check_store_is_unused(const ReplicaOptions& options, Executor& exec
   return opened;
 }
 
-// Adds all that is read to `sum`, which must outlive the result.
-std::unique_ptr<SnapshotSource> summed(std::unique_ptr<SnapshotSource> source, wire::RunningChecksum& sum) {
-  return std::make_unique<FunctionSource>(
-      [source = std::move(source), &sum](std::size_t max_bytes, FunctionSource::Done done) {
-        source->read(max_bytes, [&sum, done = std::move(done)](Result<std::vector<std::byte>> piece) mutable {
-          if (piece) sum.add(*piece);
-          done(std::move(piece));
-        });
-      });
-}
-
 }  // namespace
 
 // Lists the directory before locking it, because locking creates a file, and this may be anybody's directory.
@@ -74,17 +60,14 @@ Result<void> NewDirectory::write_log(WriteBatch first, const NextEntries& next, 
   return {};
 }
 
-Result<std::uint64_t> NewDirectory::save_snapshot(const LogBase& base, std::unique_ptr<SnapshotSource> source,
-                                                  std::uint64_t checksum,
-                                                  const std::optional<SessionLimits>& sessions) {
-  wire::RunningChecksum original;
-  if (sessions) source = with_sessions(summed(std::move(source), original), *sessions);
+Result<void> NewDirectory::save_snapshot(const LogBase& base, std::unique_ptr<SnapshotSource> source,
+                                         std::uint64_t checksum) {
   FileSnapshotStore store(disk_, executor_, owner(), snapshots_);
   KEEL_TRY(store.open());
   const auto saved = wait_for<SnapshotInfo>(
       run_, [&](Completion<SnapshotInfo> done) { store.save(base, std::move(source), std::move(done)); });
   if (!saved) return std::unexpected(saved.error());
-  if ((sessions ? original.value() : saved->checksum) == checksum) return saved->checksum;
+  if (saved->checksum == checksum) return {};
   return fail(ErrorCode::corrupt, "the checksum of the whole state does not match: it is damaged");
 }
 

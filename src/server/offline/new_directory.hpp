@@ -40,10 +40,8 @@ class NewDirectory {
   Result<void> lock_empty();
   // `bytes`: about how large the log will be.
   Result<void> write_log(WriteBatch first, const NextEntries& next, std::uint64_t bytes);
-  // With `sessions`, a state without a table of sessions gets an empty one. Returns the checksum of what was saved.
-  // Error: `corrupt` if the source has another one than `checksum`.
-  Result<std::uint64_t> save_snapshot(const LogBase& base, std::unique_ptr<SnapshotSource> source,
-                                      std::uint64_t checksum, const std::optional<SessionLimits>& sessions = {});
+  // Error: `corrupt` if the source has another checksum.
+  Result<void> save_snapshot(const LogBase& base, std::unique_ptr<SnapshotSource> source, std::uint64_t checksum);
   // The first start applies the log, and continues at this index.
   Result<void> continue_at(Index next);
   Result<void> finish();

@@ -54,8 +54,8 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   base.genesis = std::make_shared<const Genesis>(genesis);
   base.configuration = std::make_shared<const Configuration>(std::move(members));
   return make_directory(platform, options, genesis, backup.from.cluster, [&](NewDirectory& made) -> Result<void> {
-    KEEL_ASSIGN(const auto checksum,
-                made.save_snapshot(base, std::move(state), backup.snapshot.checksum, options.sessions));
+    const std::uint64_t checksum = backup.snapshot.checksum;
+    KEEL_TRY(made.save_snapshot(base, std::move(state), checksum));
     return made.write_log(
         first_write_of_restored(base, founding_of(base, used.term, checksum), made.random_number()),
         [] { return std::vector<Entry>(); }, 0);

@@ -310,8 +310,7 @@ Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, c
   auto state = [this, offset = std::uint64_t{0}](std::size_t max_bytes, FunctionSource::Done done) mutable {
     done(read_piece(start().index, offset, max_bytes));
   };
-  KEEL_TRY(made.save_snapshot(base, std::make_unique<FunctionSource>(state), info_.snapshot->checksum));
-  return {};
+  return made.save_snapshot(base, std::make_unique<FunctionSource>(state), info_.snapshot->checksum);
 }
 
 Result<void> recover_directory(Platform& platform, const ReplicaOptions& options, SurvivorData& data,

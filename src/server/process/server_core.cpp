@@ -34,7 +34,10 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   ReplicaSettings settings = settings_for(options);
   if (options.tune) options.tune(settings);
   KEEL_TRY(validate(settings.tcp));
-  KEEL_ASSIGN(const auto wanted, layers_for(options, machine));
+  const bool is_catalogue = parts_.group != GroupId();  // whose requests may be repeated
+  if (is_catalogue) options.exactly_once = false;
+  KEEL_ASSIGN(auto wanted, layers_for(options, machine));
+  if (is_catalogue) wanted.takes_sessions = false;
   options.machine_thread = wanted.thread;
   layers_.emplace(machine, wanted);
   group_.calls().run_queries_on(machine_.emplace(layers_->outermost(), executor_, announcer_.log()));

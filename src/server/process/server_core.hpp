@@ -122,7 +122,7 @@ class ServerCore {
   LeaderWork leader_work_{executor_, announcer_.log()};
   GroupCore group_{platform_, announcer_};
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(
-      executor_, [this] { return std::make_unique<client::NodeSource>(group_.node(), group_.calls().has_sessions()); });
+      executor_, [this] { return std::make_unique<client::NodeSource>(group_.node()); });
   std::optional<FittedDirectory> fitted_;  // these two only with StartIntent::seeks
   std::unique_ptr<ClusterSeeker> seeker_;
   std::optional<Beacon> beacon_;

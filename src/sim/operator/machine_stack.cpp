@@ -208,6 +208,7 @@ MachineStack::MachineStack(const MachineRecipe& recipe, Needs needs)
       machine_thread_(needs.executor, Duration(), needs.random.fork(1)),
       store_thread_(needs.executor, recipe.disk_latency, needs.random.fork(2)) {
   add_store(recipe, needs);
+  if (recipe.is_durable() && !recipe.sessions && !recipe.parts.timers) wrap<PlainMachine>();
   if (recipe.parts.thread == ThreadPlace::inside) wrap<ThreadedMachine>(machine_thread_);
   if (recipe.sessions && !has_sessions(outermost())) wrap<SessionMachine>();
   if (recipe.parts.wrapper) wrap<ForwardingMachine>();
@@ -234,7 +235,6 @@ void MachineStack::add_store(const MachineRecipe& recipe, Needs& needs) {
   } else if (recipe.is_durable()) {
     layers_.push_back(
         std::make_unique<FileKeyMachine>(needs.files, &store_thread_, needs.random.fork(3), std::move(execute)));
-    if (!recipe.sessions && !recipe.parts.timers) wrap<PlainMachine>();
   } else {
     layers_.push_back(std::make_unique<MemoryKeyMachine>(std::move(execute)));
   }

@@ -213,7 +213,7 @@ std::unique_ptr<Server::Process> Server::make_process() {
   };
   const auto reached = [this](Index index, StateMachine& machine) { check_state(index, machine); };
   MachineRecipe recipe = parts_.recipe;
-  recipe.sessions = recipe.sessions && !lacks_sessions_;
+  if (lacks_sessions_) recipe.sessions = recipe.parts.timers = false;
   return std::make_unique<Process>(*this, recipe, WatchedMachine::Watcher{applied, reached});
 }
 
@@ -252,6 +252,7 @@ ReplicaOptions Server::all_options() {
   options.admin = {.listen = address(port_for_admin), .token_file = "token"};
   if (!options.clients.token_file.empty()) options.clients.listen = address(port_for_clients);
   options.clients.answer = [this](std::string_view) { return std::to_string(reached_.value()); };
+  options.exactly_once = false;  // each user chooses, in `submit`
   options.observer = this;
   options.make_log = process_->stack.make_log();
   options.log = [this](const LogLine& line) { parts_.journal.note(TraceKind::life, id(), "log", line.text); };
@@ -289,7 +290,7 @@ void Server::end(std::string_view how, Duration down) {
 }
 
 bool Server::leads() const { return node().raft().role() == RoleName::leader; }
-bool Server::has_sessions() const { return process_->host.group().calls().has_sessions(); }
+bool Server::has_sessions() const { return keel::has_sessions(process_->stack.outermost()); }
 client::ConsumerHub& Server::consumers() const { return process_->host.consumers(); }
 Node& Server::node() const { return process_->host.group().node(); }
 StateMachine& Server::machine() const { return process_->stack.innermost(); }

@@ -23,7 +23,6 @@ TEST_P(CThreads, CommandsAndRepliesAreAnyBytes) {
   EXPECT_EQ(seen.reply, "a\0b"s);
   EXPECT_GE(seen.index, second.index);
   EXPECT_EQ(code_of(replica.submit(std::string(9 << 20, 'x'), patient)), KEEL_TOO_LARGE);
-  EXPECT_EQ(code_of(replica.open_session(patient)), KEEL_UNSUPPORTED);
   Sole other;
   EXPECT_EQ(code_of(Replica::open(options, other.machine)), KEEL_LOCKED);
 }

@@ -260,7 +260,7 @@ TEST_F(DispatcherTest, OffersTheCommandsBehindOneThatLacksSpace) {
   EXPECT_FALSE(*write);
 }
 
-TEST_F(DispatcherTest, WithoutSessionsOnTheServersExactlyOnceFails) {
+TEST_F(DispatcherTest, ARefusedSessionFailsOnlyTheCommands) {
   start(true);
   const auto command = submit("x");
   const auto read = call(RequestKind::read, "?");
@@ -269,6 +269,51 @@ TEST_F(DispatcherTest, WithoutSessionsOnTheServersExactlyOnceFails) {
   EXPECT_TRUE(read->value());
   answer(opening, ErrorCode::invalid);
   EXPECT_EQ(command->value().error().code, ErrorCode::invalid);
+}
+
+TEST_F(DispatcherTest, AClusterWithoutSessionsGetsPlainCommandsAndIsAskedAgain) {
+  start(true);
+  const auto first = submit("a");
+  const Sent opening = take();
+  dispatcher_->on_answer(opening.server, {.id = opening.request.id,
+                                          .error = ErrorCode::invalid,
+                                          .body = "groups have no sessions: set HostOptions::sessions"});
+  submit("b");
+  const std::array plain{take(), take()};
+  EXPECT_EQ(plain[0].request.body, "a");
+  EXPECT_EQ(plain[0].request.session + plain[0].request.sequence + plain[1].request.session, 0U);
+  answer(plain[0], ErrorCode::leadership_lost);
+  EXPECT_EQ(outcome(*first), Outcome::unknown) << "it must not be repeated";
+  answer(plain[1]);
+  executor_.advance(1s);
+  submit("c");
+  open_session("7");
+  EXPECT_EQ(take().request.session, 7U);
+}
+
+TEST_F(DispatcherTest, ACommandThatFreesSpaceNeedsNoSessionAndEndsThoseThatItPasses) {
+  start(true);
+  const auto passed = submit("write");
+  const auto deletion = submit("delete");
+  const auto later = submit("later");
+  const auto take_offer = [&] {
+    Sent sent = take();
+    for (; sent.request.kind == RequestKind::session; sent = take())
+      answer(sent, ErrorCode::overloaded);
+    EXPECT_EQ(sent.request.sequence, only_to_free_space);
+    return sent;
+  };
+  answer(take_offer(), ErrorCode::overloaded);
+  const Sent second = take_offer();
+  EXPECT_EQ(second.request.body, "delete");
+  open_session("7");
+  EXPECT_THAT(sent_, IsEmpty()) << "the offer may still be applied";
+  answer(second);
+  EXPECT_TRUE(deletion->value());
+  EXPECT_EQ(passed->value().error().code, ErrorCode::overloaded);
+  const Sent last = take();
+  EXPECT_EQ(last.request.body, "later");
+  EXPECT_EQ(last.request.session, 7U);
 }
 
 TEST_F(DispatcherTest, SendsNoMoreThanTheServerTakesAtOnce) {

@@ -66,6 +66,8 @@ TEST(MessageTexts, AreReadOnlyWhereNoTypeCanServe) {
       "apps/keelkv/commands/kv_machine.cpp",
       // The client protocol has only the code `invalid` and a text for a command that the state machine cannot read.
       "include/keel/typed/caller.hpp",
+      // Likewise for a cluster without sessions.
+      "src/client/send_queue.cpp",
       // These reword a message: one whose bytes are fixed, and one from a log that does not know its files' prefix.
       "src/c/option_names.cpp",
       "src/hosts/log/stopped_log.cpp",

@@ -219,7 +219,7 @@ TEST_F(WrongStack, AMachineInMemoryKeepsItsSessions) {
   ASSERT_TRUE(submit(1, "", {.kind = EntryKind::session})->ok());
   ASSERT_TRUE(submit(1, "a")->ok());
   for (int attempt = 0; attempt < 2; ++attempt)
-    EXPECT_TRUE(refuses(try_start(3, {}), "put a SessionMachine around it"));
+    EXPECT_TRUE(refuses(try_start(3, {}), "was built with sessions"));
   start(3, with_sessions());
   wait(1s);
   EXPECT_EQ(machine(3).text(), "a");
@@ -234,12 +234,26 @@ TEST_F(WrongStack, SessionsThatWereNeverUsedDoNotLockTheRightProgramOut) {
   EXPECT_TRUE(try_start(3, {}));
 }
 
-TEST_F(WrongStack, SessionsCannotBeAddedToASnapshot) {
+TEST_F(WrongStack, SessionsCanBeAddedToASnapshot) {
   start_all();
   ASSERT_TRUE(submit(1, "a")->ok());
   save(3);
-  EXPECT_TRUE(refuses(try_start(3, with_sessions()), "saved without a SessionMachine"));
+  start(3, with_sessions());
+  wait(1s);
+  EXPECT_EQ(machine(3).text(), "a");
+  save(3);
   EXPECT_TRUE(try_start(3, {}));
+}
+
+TEST_F(WrongStack, NoSessionIsOpenedBelowLevelFiveInAClusterThatRanWithout) {
+  const auto level_four = [](NodeOptions& options) { options.internal.max_automatic_format = 4; };
+  start_all({.adjust = level_four});
+  ASSERT_TRUE(submit(1, "a")->ok());
+  wait(1s);
+  start(1, {.sessions = SessionLimits{}, .adjust = level_four});
+  lead(1);
+  wait(1s);
+  EXPECT_THAT(submit(1, "", {.kind = EntryKind::session})->text(), testing::HasSubstr("format_level=5"));
 }
 
 TEST_F(WrongStack, AMemberWithoutTheSessionsOfItsClusterStopsBeforeTheFirstAndCanBeCorrected) {
@@ -249,7 +263,7 @@ TEST_F(WrongStack, AMemberWithoutTheSessionsOfItsClusterStopsBeforeTheFirstAndCa
   start(2, with_sessions());
   lead(1);
   ASSERT_TRUE(submit(1, "", {.kind = EntryKind::session})->ok());
-  EXPECT_THAT(status(3).failure.value_or(Error{}).message, testing::HasSubstr("put a SessionMachine around it"));
+  EXPECT_THAT(status(3).failure.value_or(Error{}).message, testing::HasSubstr("was built with sessions"));
   EXPECT_EQ(machine(3).text(), "a");
   EXPECT_TRUE(try_start(3, with_sessions()));
 }
@@ -262,22 +276,81 @@ TEST_F(WrongStack, ADurableMachineKeepsItsSessionsAtFormatLevelOneToo) {
   start(3, {.adjust = read_only_level_one, .instead = &sessions});
   wait(1s);
   ASSERT_TRUE(submit(1, "a")->ok());
-  EXPECT_TRUE(refuses(try_start(3, {.instead = &on_disk}), "put a SessionMachine around it"));
+  EXPECT_TRUE(refuses(try_start(3, {.instead = &on_disk}), "was built with sessions"));
   EXPECT_TRUE(try_start(3, {.instead = &sessions}));
   crash(3);
 }
 
-TEST_F(WrongStack, AWrapperBetweenSessionsAndADurableMachineIsRefusedAtTheFirstStart) {
+TEST_F(WrongStack, ADurableMachineThatDropsItsValuesDoesNotGoOnWithoutItsSessions) {
   TextFiles files;
   TextOnDisk on_disk(files);
-  ForwardingMachine wrapper(on_disk);
-  SessionMachine sessions(wrapper);
-  EXPECT_TRUE(refuses(try_start(1, {.instead = &sessions}), "directly around the store"));
+  SessionMachine first(on_disk);
+  start_all(with_sessions());
+  start(3, {.instead = &first});
+  ASSERT_TRUE(submit(1, "", {.kind = EntryKind::session})->ok());
+  wait(1s);
+  crash(3);
+  files.values.clear();
+  SessionMachine second(on_disk);
+  EXPECT_TRUE(refuses(try_start(3, {.instead = &second}), "the table of sessions is lost"));
+}
 
-  TestExecutor worker;
-  ThreadedMachine threaded(wrapper, worker);
-  SessionMachine around_thread(threaded);
-  EXPECT_TRUE(refuses(try_start(1, {.instead = &around_thread}), "directly around the store"));
+// Gives each command a transaction of its own, and hangs after some.
+class OneByOne final : public ForwardingMachine {
+ public:
+  OneByOne(StateMachine& inner, std::size_t most) : ForwardingMachine(inner), left_(most) {}
+
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+    Replies all;
+    const auto keep = [&](Result<Replies> replies) { all.append_range(replies.value()); };
+    for (Command& command : commands) {
+      if (left_-- == 0) return;
+      inner().apply({&command, 1}, command.index, keep);
+    }
+    inner().apply({}, up_to, keep);
+    done(std::move(all));
+  }
+
+ private:
+  std::size_t left_;
+};
+
+TEST(SessionsAroundAWrapper, ApplyEachCommandOnceWhereverACrashDividesTheBatch) {
+  const auto apply = [](SessionMachine& machine, std::span<Command> commands) {
+    Replies all;
+    machine.apply(commands, commands.back().index, [&](Result<Replies> replies) { all = replies.value(); });
+    return all;
+  };
+  for (const std::size_t before_crash : {1U, 2U, 3U}) {
+    TextFiles files;
+    TextOnDisk on_disk(files);
+    OneByOne hanging(on_disk, before_crash);
+    SessionMachine first(hanging);
+    ASSERT_EQ(first.applied(), Index());
+    std::vector<Command> log{{Index(2), Term(2), EntryKind::session, {}, {}, nullptr}};
+    const std::uint64_t session = std::stoull(session_reply(apply(first, log).at(0)).value());
+    const auto add = [&](std::uint64_t number) {
+      log.push_back({.index = log.back().index.next(),
+                     .term = Term(2),
+                     .kind = EntryKind::command,
+                     .bytes = std::as_bytes(std::span("abc")).subspan(number - 1, 1),
+                     .envelope = {.session = session, .sequence = session_sequence(number, 1)},
+                     .context = nullptr});
+    };
+    for (const std::uint64_t number : {1U, 2U, 3U, 1U, 2U, 3U})
+      add(number);
+    apply(first, std::span(log).subspan(1));
+
+    OneByOne healthy(on_disk, SIZE_MAX);
+    SessionMachine second(healthy);
+    const Index applied = second.applied();
+    EXPECT_EQ(second.snapshot().has_value(), before_crash == 3) << "the table is ahead of the state";
+    for (const std::uint64_t number : {3U, 2U, 1U})
+      add(number);
+    apply(second, std::span(log).subspan(applied.value() - 1));
+    EXPECT_EQ(files.text, "abc") << before_crash;
+    EXPECT_TRUE(second.snapshot());
+  }
 }
 
 TEST_F(WrongStack, AMachineInMemoryKeepsItsTimers) {

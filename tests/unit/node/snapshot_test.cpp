@@ -536,26 +536,18 @@ TEST_F(Snapshotting, SurviveAReleaseWhoseLoadThrows) {
       "unknown field");
 }
 
-TEST_F(Snapshotting, SurviveAReleaseThatAddsSessions) {
-  expect_rollback_to_work(
-      [this] {
-        has_sessions = true;
-        restart_all();
-      },
-      "without a SessionMachine");
-}
-
 // The machine's own `load` takes any bytes.
 TEST_F(Snapshotting, SurviveAReleaseThatRemovesSessions) {
   has_sessions = true;
   restart_all();
   lead(1);
+  node(1).submit({}, {.kind = EntryKind::session}, {});
   expect_rollback_to_work(
       [this] {
         has_sessions = false;
         restart_all();
       },
-      "saved with a SessionMachine");
+      "saved with sessions");
 }
 
 TEST_F(Snapshotting, SurviveADiskThatCannotReadThem) {

@@ -97,7 +97,7 @@ TEST_F(RealRecipes, AreRefusedAtTheStartAroundSessionsOrAStateOnDisk) {
     [[nodiscard]] bool state_is_in_memory() const override { return false; }
   } on_disk;
   RecipeMachine around_disk(on_disk);
-  EXPECT_THAT(open(around_disk).error().message, testing::HasSubstr("in memory"));
+  EXPECT_THAT(open(around_disk).error().message, testing::HasSubstr("state_is_in_memory"));
   Counters own;
   SessionMachine sessions(own);
   RecipeMachine around_sessions(sessions);

@@ -37,7 +37,7 @@ Result<std::string> back_up_group(HostsScene& scene, const ListedGroup& group, c
   std::filesystem::remove(file);
   KEEL_TRY(write_backup(backup, file));
   const std::atomic<bool> is_cancelled = false;
-  KEEL_ASSIGN(const auto saved, multi::ImportedState::open(file, SessionLimits(), is_cancelled));
+  KEEL_ASSIGN(const auto saved, multi::ImportedState::open(file, multi::SessionChoice::unknown, is_cancelled));
   if (saved->range() != group.range) return fail(ErrorCode::conflict, "the range has split");
   for (const std::string& key : group.keys) {
     if (count_of(key, backup.state()) > scene.site.ledger().key(key).executed)

@@ -50,7 +50,7 @@ void HostSite::complete(HostOptions& options) {
   options.heartbeat_interval = 250ms;  // idle hosts cost most of a run's time
   options.max_machine_stall = 2s;
   options.max_machine_hang = 10s;
-  if (shape_.has_sessions) options.sessions.emplace();
+  options.exactly_once = shape_.has_sessions;
   options.clients = {.listen = address_of(id) + ":7201", .token_file = "token"};
   options.answer = [](const GroupInfo&, const StateMachine& machine, std::string_view key) {
     return read_count(machine, std::string(key));

@@ -64,27 +64,29 @@ void pass_over(SessionTable& table, std::uint64_t index, std::uint32_t level) {
 }
 
 TEST(PassedOverCommands, LeaveTheBytesOfLevelOneAsTheyAre) {
-  SessionTable table({}, true);
+  SessionTable table({});
+  table.note_changes();
   const auto bytes = saved(table);
-  const auto values = SessionTable({}, true).all_values();
+  const auto values = SessionTable({}).all_values();
   pass_over(table, 5, 1);
   EXPECT_TRUE(table.passed_over().contains(Index(5)));
   EXPECT_EQ(saved(table), bytes);
-  EXPECT_EQ(table.take_changes(), values);
+  EXPECT_EQ(table.take_changes(Index(UINT64_MAX)), values);
 }
 
 TEST(PassedOverCommands, AreStoredWithADurableStateUpToTheirCapacity) {
-  SessionTable table({}, true);
+  SessionTable table({});
+  table.note_changes();
   std::map<std::string, std::string> stored;
   const std::uint64_t last = PassedOver::capacity + 11;
   for (std::uint64_t index = 10; index <= last; ++index) {
     pass_over(table, index, 2);
     if (index != 20 && index != last) continue;
-    for (const auto& [name, value] : table.take_changes())
+    for (const auto& [name, value] : table.take_changes(Index(UINT64_MAX)))
       value.empty() ? void(stored.erase(name)) : void(stored[name] = value);
   }
   DurableMachine::Values values(stored.begin(), stored.end());
-  SessionTable restarted({}, true);
+  SessionTable restarted({});
   ASSERT_TRUE(restarted.load(values));
   restarted.loaded_at(Index(last));
   EXPECT_EQ(restarted.passed_over().forgotten(), Index(11));

@@ -19,18 +19,19 @@ class ReleasedHost : public testing::Test {
 
   explicit ReleasedHost(std::string_view release = "0.3.0") { unpack_golden(release, "host", folder_.path()); }
 
-  [[nodiscard]] Host open(const std::string& directory = "host") const {
+  [[nodiscard]] Host open(const std::string& directory = "host") const { return try_open(directory).value(); }
+  [[nodiscard]] Result<Host> try_open(const std::string& directory = "host") const {
     HostOptions options{.cluster = "shop",
                         .id = 1,
                         .hosts = {{1, "127.0.0.1:" + std::to_string(port_.number())}},
                         .directory = folder_.path() / directory};
     options.make_machine = [](const GroupInfo&) { return std::make_unique<Counters>(); };
-    options.sessions.emplace();
+    options.sessions = sessions_;
     options.start = Start::new_cluster;
     options.log_levels = LogLevel::off;
     options.segment_bytes = 64u << 10;
     options.admin.listen = "127.0.0.1:0";
-    return Host::open(options).value();
+    return Host::open(options);
   }
   static std::string count_of(const Host& host, std::uint64_t group, const std::string& key) {
     const auto query = [&](const Counters& counters) { return counters.get(key); };
@@ -90,6 +91,7 @@ class ReleasedHost : public testing::Test {
 
   TemporaryDirectory folder_;
   ReservedPort port_;
+  std::optional<SessionLimits> sessions_ = SessionLimits();
 };
 
 class ReleasedHostOfLevel3 : public ReleasedHost {
@@ -106,6 +108,21 @@ class ReleasedHostOf060 : public ReleasedHost {
  protected:
   ReleasedHostOf060() : ReleasedHost("0.6.0") {}
 };
+
+TEST_F(ReleasedHostOf060, NeedsItsOptionOfSessionsOnlyUntilLevelFiveWhichAlsoReachesIdleGroups) {
+  sessions_.reset();
+  EXPECT_THAT(try_open().error().message, testing::HasSubstr("HostOptions::sessions"));
+  sessions_.emplace();
+  Host host = open();
+  expect_whole(host);
+  ASSERT_NO_FATAL_FAILURE(raise_level(host));
+  while (host.group(2)->status().get().value().members->format_level != newest_format) {  // the test's timeout ends it
+  }
+  ASSERT_TRUE(host.create_group({.id = 5, .voters = {1}}, patient).get());
+  host.close();
+  sessions_.reset();
+  expect_whole(open());
+}
 
 TEST_F(ReleasedHost, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(); }
 TEST_F(ReleasedHostOfLevel3, HasLevelFourInOldAndNewGroups) { expect_whole_at_level_four(); }

@@ -82,7 +82,6 @@ TEST_P(GroupClients, GetANamedErrorAtOnceAndAGroupWithoutQuorumDelaysNoOther) {
   EXPECT_THAT(add(client, 2, "a"), AllOf(StartsWith("not_found"), HasSubstr("removed")));
   EXPECT_THAT(get(client, 9, "a"), AllOf(StartsWith("not_found"), HasSubstr("no group 9")));
   EXPECT_THAT(add(client, 1, std::string(2u << 20, 'x')), StartsWith("too_large"));
-  EXPECT_THAT(add(add_client(true), 1, "a"), AllOf(StartsWith("invalid"), HasSubstr("HostOptions::sessions")));
   EXPECT_THAT(add(client, 0, "a"), HasSubstr("Client::group"));
   EXPECT_LT(now() - began, 500ms);
 
@@ -244,22 +243,14 @@ class CountersWithSessions final : private OwnSessions, public ForwardingMachine
   CountersWithSessions() : ForwardingMachine(sessions) {}
 };
 
-TEST_P(GroupClients, AReplicaWithoutTheSessionsOfItsGroupStopsBeforeItDiffers) {
+TEST_P(GroupClients, AMachineWithItsOwnSessionMachineIsLikeOneWithKeels) {
   found(3, [](HostOptions& options) {
     if (options.id == 3) return;
     options.make_machine = [](const GroupInfo&) { return std::make_unique<CountersWithSessions>(); };
   });
   ASSERT_TRUE(create({1, {1, 2, 3}}));
-  const auto opens_session = [&] {  // unless the client asks host 3 first
-    Remote& client = add_client(true);
-    return wait<std::string>([&](Completion<std::string> done) {
-             client.call(client::RequestKind::command, 1, "a", 5s, std::move(done));
-           })
-        .has_value();
-  };
-  ASSERT_TRUE(poll_until(opens_session, 1s));
-  EXPECT_THAT(ask(1, "/verify", R"({"group": 1})"), HasSubstr(R"("outcome":"incomplete")"));
-  EXPECT_THAT(log, HasSubstr("SessionMachine"));
+  EXPECT_EQ(add(add_client(true), 1, "a"), "1");
+  EXPECT_THAT(ask(1, "/verify", R"({"group": 1})"), HasSubstr(R"("outcome":"equal")"));
 }
 
 TEST_P(GroupClients, AHostIsRemovedOnlyAfterItsGroups) {

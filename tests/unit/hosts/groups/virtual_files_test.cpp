@@ -84,7 +84,7 @@ TEST_P(HostFiles, ADamagedBlockIsRestoredAlthoughTheParityAtTheEndIsTorn) {
 }
 
 TEST_P(HostFiles, AStartWithoutAnyOneFileIsRefusedUnchangedOrLosesNothing) {
-  begin(60);
+  begin(70);
   kill(1);
   ASSERT_GE(files_of(media(), "groups.log-").size(), 4u);
   for (const std::string& name : media().files())

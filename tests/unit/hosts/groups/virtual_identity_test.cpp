@@ -55,35 +55,20 @@ TEST_P(HostIdentity, ACloneAtAnotherAddressDisturbsNoGroup) {
   expect_rest_beside(4, 3);
 }
 
-TEST_P(HostIdentity, AHostThatRestartsWithAnotherChoiceOfSessionsIsRefused) {
-  found(3, [](HostOptions& options) { options.sessions.emplace(); });
-  create_many(1);
-  EXPECT_EQ(add(add_client(true), 1, "a"), "1");
-  server(3).options.sessions.reset();
-  const Result<void> started = try_start(3);
-  ASSERT_EQ(code_of(started), ErrorCode::invalid);
-  EXPECT_THAT(started.error().message, testing::HasSubstr("HostOptions::sessions"));
-  server(3).options.sessions.emplace();
-  start(3);
-  EXPECT_EQ(get(3, 1, "a"), "1");
-}
-
-TEST_P(HostIdentity, ANewHostWithAnotherChoiceOfSessionsStopsUntilThatIsCorrected) {
+TEST_P(HostIdentity, HostsMayDifferInTheirLimitsOfSessions) {
   found(3, [](HostOptions& options) {
-    if (options.id != 1) options.sessions.emplace();
+    if (options.id != 1) options.sessions = SessionLimits{.sessions = 5};
   });
   run_for(5s);
   add_server();
   join(4);
+  server(2).options.sessions.reset();
+  start(2);
   run_for(10s);
-  for (const std::uint64_t id : {1, 4}) {
-    EXPECT_FALSE(runs(id));
-    server(id).options.sessions.emplace();
-    start(id);
-  }
   ASSERT_TRUE(create({1, {1, 2, 4}}));
   EXPECT_EQ(add(add_client(true), 1, "a"), "1");
   EXPECT_EQ(get(4, 1, "a"), "1");
+  EXPECT_THAT(ask(1, "/verify", R"({"group": 1})"), testing::HasSubstr(R"("outcome":"equal")"));
 }
 
 TEST_P(HostIdentity, NoOtherVoterCanStopUntilAHostWithANewDiskHasItsReplica) {

@@ -151,9 +151,6 @@ TEST_P(GroupImport, BadInputGetsANamedErrorAndChangesNothing) {
   EXPECT_EQ(code_of(import_on(*this, 1, {2, {1, 2, 3}})), ErrorCode::exists);
   EXPECT_EQ(code_of(create({2, {1}})), ErrorCode::exists);
 
-  VirtualHosts without_sessions;
-  without_sessions.found(1);
-  EXPECT_EQ(code_of(import_on(without_sessions, 1, {1, {1}})), ErrorCode::unsupported);
   std::fstream(file_).seekp(200'000).put('!');
   EXPECT_EQ(code_of(import_on(*this, 1, {3, {1}})), ErrorCode::corrupt);
   EXPECT_EQ(list(1).in_cluster, 2u);

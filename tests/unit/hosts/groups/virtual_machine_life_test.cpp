@@ -52,6 +52,7 @@ class MachineLife : public HostsTest {
     found(4, [this, delete_state](HostOptions& options) {
       options.make_machine = [this, id = options.id](const GroupInfo&) { return std::make_unique<Machine>(*this, id); };
       options.delete_state = delete_state;
+      options.exactly_once = is_in_memory_;
       options.max_machine_hang = max_hang_;
     });
     create_many(1);

@@ -61,6 +61,8 @@ TEST_P(GroupRescue, ItHasAnAcknowledgedWriteThatTheReplicaDoesNotKnowToBeCommitt
   create_many(1);
   const std::uint64_t leader = leader_of(1);
   const std::uint64_t survivor = leader % 3 + 1;
+  ASSERT_EQ(add(leader, 1, "b"), "1");  // opens the session
+  run_for(100ms);
   const Index before = last_of(survivor, 1);
   std::optional<Result<std::string>> reply;
   begin_add(leader, 1, "a", 5s, [&](Result<std::string> each) { reply = std::move(each); });
@@ -87,6 +89,7 @@ TEST_P(GroupRescue, TheReplicaGoesOnAsIfNothingHadHappenedWhenItsMajorityReturns
   });
   create_many(1);
   const std::uint64_t deposed = leader_of(1);
+  ASSERT_EQ(add(deposed, 1, "c"), "1");  // opens the session
   set_isolated(deposed, true);
   EXPECT_NE(add(deposed, 1, "a", 3s), "1");
   EXPECT_EQ(add(deposed % 3 + 1, 1, "b"), "1");
@@ -198,6 +201,7 @@ TEST_P(GroupRescue, WhatCannotWorkGetsANamedError) {
     GroupInfo info;
   };
   found(1, [](HostOptions& options) {
+    options.exactly_once = false;
     options.make_machine = [](const GroupInfo& info) -> std::unique_ptr<StateMachine> {
       if (info.data.empty()) return std::make_unique<Counters>();
       return std::make_unique<Fragile>(info);

@@ -121,6 +121,7 @@ TEST_P(RangeCrossings, LateEntryOfARefusedSplitWaitsForACatalogueThatLags) {
 TEST_P(RangeCrossings, SnapshotsThatHangDelayOtherMovesOnlyForAWhile) {
   found_with(2, 0, [](HostOptions& options) {
     options.sessions.reset();
+    options.exactly_once = false;
     options.make_machine = [](const GroupInfo&) { return std::make_unique<NeverSaved>(); };
   });
   ASSERT_TRUE(create(new_range(1, {}, {1})));

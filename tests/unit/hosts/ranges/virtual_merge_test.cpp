@@ -272,19 +272,19 @@ TEST(RangesWithRetention, LevelOffAlthoughTheirKeysAscend) {
     const std::string key = fmt::format("k{:02}", number);
     return word_of(call_for_key(hosts, writer, client::RequestKind::command, key, verb + " " + key + " " + value));
   };
-  std::array<std::size_t, 3> most{};
-  for (int number = 0; number < 30; ++number) {
+  std::array<std::size_t, 2> most{};
+  for (int number = 0; number < 80; ++number) {
     ASSERT_EQ(call("set", number, std::string(3000, 'v')), "");
     if (number >= 2) {
       ASSERT_EQ(call("get", number - 2).size(), 3000u);
       ASSERT_EQ(call("del", number - 2), "");
     }
     hosts.run_for(1s);
-    std::size_t& peak = most.at(static_cast<std::size_t>(number / 10));
+    std::size_t& peak = most.at(static_cast<std::size_t>(number / 40));
     peak = std::max(peak, hosts.host(1).parts().catalogue.state().groups.size());
   }
-  EXPECT_GT(hosts.host(1).parts().catalogue.state().removed.size(), 30u);
-  EXPECT_LE(most[2], most[1] + 2);
+  EXPECT_GT(hosts.host(1).parts().catalogue.state().removed.size(), 80u);
+  EXPECT_LE(most[1], most[0] + 2);
 }
 
 // Two empty ranges that are on different hosts, and a caller that writes to one of them around the crash.

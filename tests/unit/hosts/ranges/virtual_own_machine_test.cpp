@@ -186,6 +186,8 @@ TEST_P(OwnMachineOnDisk, IsRefusedAtOnceIfItCannotStoreTheSessions) {
   options.make_machine = [](const GroupInfo&) { return std::make_unique<Plain>(); };
   EXPECT_EQ(multi::make_own_machine(options, {}).error().code, ErrorCode::invalid);
   options.sessions.reset();
+  EXPECT_EQ(multi::make_own_machine(options, {}).error().code, ErrorCode::invalid);
+  options.exactly_once = false;
   EXPECT_TRUE(multi::make_own_machine(options, {}));
 }
 

@@ -82,6 +82,7 @@ class SlowSnapshots : public RangesTest {
   void SetUp() override {
     found(3, [this](HostOptions& options) {
       options.ranges = range_test_options();
+      options.exactly_once = false;
       options.make_machine = [this, id = options.id](const GroupInfo&) {
         return std::make_unique<TroubledCounter>(static_cast<VirtualHosts&>(*this), troubles_[id]);
       };

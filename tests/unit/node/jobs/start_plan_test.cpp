@@ -128,12 +128,9 @@ TEST_F(StartPlanTest, EachProgramHasOneVerdict) {
       {"same    1        *        *       *         *         *     ", "wrong_version: the cluster uses version"},
       {"same    2|3      10       *       *         *         *     ", "invalid: the state machine has applied"},
       {"same    2|3      9        yes     *         *         *     ", "continues"},
-      {"same    2|3      9        no      gone      *         *     ", "invalid: this replica's state was built with s"},
-      {"same    2|3      9        no      added     4         *     ", "invalid: this replica's snapshot was saved"},
-      {"same    2|3      9        no      added     none      gone  ", "invalid: this replica's state was built with t"},
-      {"same    2|3      9        no      added     none      kept  ", "continues"},
-      {"same    2|3      9        no      kept      *         gone  ", "invalid: this replica's state was built with t"},
-      {"same    2|3      9        no      kept      *         kept  ", "continues"},
+      {"same    2|3      9        no      gone      4|none    *     ", "invalid: this replica's state was built with s"},
+      {"same    2|3      9        no      added|kept  *       gone  ", "invalid: this replica's state was built with t"},
+      {"same    2|3      9        no      added|kept  *       kept  ", "continues"},
   });
   // clang-format on
   table.check([&](const Case& is) {

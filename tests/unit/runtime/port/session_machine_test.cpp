@@ -257,18 +257,19 @@ TEST_F(SessionMachineTest, SnapshotsContainTheTable) {
   EXPECT_EQ(submit(session, 3, 1, "c"), "abc");
 }
 
-TEST_F(SessionMachineTest, DamagedSnapshotsAreRefused) {
+TEST_F(SessionMachineTest, BytesThatOnlyBeginLikeATableAreTheInnerMachines) {
   const std::uint64_t session = open();
   EXPECT_EQ(submit(session, 1, 1, "a"), "a");
   const SnapshotBytes good = snapshot_of(member_->machine);
   const std::size_t state = member_->inner.text.size();  // at the end; it has no checksum of its own
   for (std::size_t i = 0; i + state < good.size(); ++i) {
-    SnapshotBytes bad = good;
-    bad[i] ^= std::byte{1};
-    EXPECT_FALSE(restore(member_->machine, bad, Index(2))) << "byte " << i;
-    bad = good;
-    bad.resize(i);
-    EXPECT_FALSE(restore(member_->machine, bad, Index(2))) << "cut at " << i;
+    SnapshotBytes changed = good;
+    changed[i] ^= std::byte{4};
+    for (const SnapshotBytes& own : {changed, SnapshotBytes(std::from_range, std::span(good).first(i))}) {
+      ASSERT_TRUE(restore(member_->machine, own, Index(2))) << i;
+      EXPECT_EQ(member_->inner.text.size(), own.size()) << i;
+      EXPECT_EQ(snapshot_of(member_->machine), own) << i;
+    }
   }
   EXPECT_TRUE(restore(member_->machine, good, Index(2)));
 }

@@ -29,14 +29,14 @@ class StoredSessions : public testing::Test {
   std::uint64_t open() { return session_id_in(apply(EntryKind::session, {}).first.value()); }
   // Returns the number of changed values.
   std::size_t commit() {
-    const DurableMachine::Values changes = table_->take_changes();
+    const DurableMachine::Values changes = table_->take_changes(Index(UINT64_MAX));
     for (const auto& [name, value] : changes)
       value.empty() ? void(stored_.erase(name)) : void(stored_[name] = value);
     return changes.size();
   }
   void restart() {
     const std::uint64_t digest = table_->digest();
-    table_ = std::make_unique<SessionTable>(limits, true);
+    table_ = make_table();
     ASSERT_TRUE(table_->load(DurableMachine::Values(stored_.begin(), stored_.end())));
     EXPECT_EQ(table_->digest(), digest);
   }
@@ -49,7 +49,13 @@ class StoredSessions : public testing::Test {
   void set_level(std::uint32_t level) { level_ = level; }
 
  private:
-  std::unique_ptr<SessionTable> table_ = std::make_unique<SessionTable>(limits, true);
+  [[nodiscard]] std::unique_ptr<SessionTable> make_table() const {
+    auto table = std::make_unique<SessionTable>(limits);
+    table->note_changes();
+    return table;
+  }
+
+  std::unique_ptr<SessionTable> table_ = make_table();
   std::map<std::string, std::string> stored_;
   Index last_{1};
   std::uint32_t level_ = newest_format;

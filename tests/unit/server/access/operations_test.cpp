@@ -1,6 +1,7 @@
 // What operators do with TLS and users, while the cluster runs.
 #include "core/raft/access_list.hpp"
 #include "server/offline/restore.hpp"
+#include "snapshot_bytes.hpp"
 #include "virtual_cluster.hpp"
 
 namespace keel::test {
@@ -368,7 +369,8 @@ TEST_F(Operations, TheLargestListSurvivesSnapshotsJoiningRestartsAndARestore) {
           await<BackupInfo>([&](Completion<BackupInfo> done) { group.save_for_backup({}, std::move(done)); }).value();
     }
   }
-  std::string state = *servers_[1].process->machine.save();
+  const SnapshotBytes state = must(await<SnapshotBytes>(
+      [&](auto done) { servers_[1].group().read_backup(backup.snapshot.base.position.index, 0, std::move(done)); }));
   Server& added = add_server(3, 0);
   start(added);
   ASSERT_TRUE(run_until([&] { return added.log.contains("has a vote"); })) << logs();
@@ -388,10 +390,9 @@ TEST_F(Operations, TheLargestListSurvivesSnapshotsJoiningRestartsAndARestore) {
 
   Server& restored = add_server(1, 0);
   restored.options.join_through.clear();
-  Journal source;
-  source.load(state);
   sim::SimPlatform tool(restored.computer);
-  const auto made = restore_directory(tool, restored.options, backup, source.snapshot().value(), {});
+  const auto made =
+      restore_directory(tool, restored.options, backup, std::make_unique<ByteSource>(state, 1u << 20), {});
   ASSERT_TRUE(made) << made.error().message;
   start(restored);
   EXPECT_TRUE(access_of(restored) == full);

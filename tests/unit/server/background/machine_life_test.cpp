@@ -46,6 +46,7 @@ struct TaskMachine final : StateMachine {
 using GuardedTasks = RealReplica;
 
 TEST_F(GuardedTasks, NoneStoresABatchAfterAnException) {
+  options_.exactly_once = false;
   for (const bool has_thread : {false, true}) {
     for (const char* command : {"task throws", "apply throws"}) {
       options_.directory += "+";
@@ -62,6 +63,7 @@ TEST_F(GuardedTasks, NoneStoresABatchAfterAnException) {
 }
 
 TEST_F(GuardedTasks, AWatchThatThrowsEndsTheBackupThatWaitsForIt) {
+  options_.exactly_once = false;
   TaskMachine tasks;
   Replica replica = open(tasks);
   ASSERT_TRUE(replica.submit("a", patient).get());

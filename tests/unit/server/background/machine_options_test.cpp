@@ -46,7 +46,7 @@ TEST_F(MachineOptions, ADurableMachineStoresTheSessions) {
     EXPECT_EQ(submit_in_session(replica, ""), expected);
   }
   set_options(false);
-  EXPECT_FALSE(Replica::open(options_, counter));
+  EXPECT_EQ(open(counter).submit("", patient).get().value().reply, "3");
 }
 
 TEST_F(MachineOptions, QueriesLeaveTheThreadOfTheReplica) {
@@ -91,6 +91,7 @@ TEST_F(MachineOptions, TwoSessionMachinesStartButOpenNoSession) {
   SessionMachine inner(scroll_);
   ForwardingMachine between(static_cast<StateMachine&>(inner));
   SessionMachine outer(between);
+  options_.exactly_once = false;
   Replica replica = open(outer);
   EXPECT_TRUE(replica.submit("a", patient).get());
   const auto opened = replica.open_session(patient).get().value().submit("b", patient).get();

@@ -137,6 +137,7 @@ TEST_F(OwnThread, AHundredThousandConsumersCloseQuickly) {
 }
 
 TEST_F(OwnThread, AnAsynchronousMachineUsesItsTimersAndMayThrowThere) {
+  options_.exactly_once = false;
   struct Later final : StateMachine {
     [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Index applied() override { return {}; }
@@ -188,7 +189,10 @@ struct PostingMachine final : StateMachine {
 
 class OwnTasks : public OwnThread {
  protected:
-  OwnTasks() { posting_.executor = &threaded_.executor(); }
+  OwnTasks() {
+    posting_.executor = &threaded_.executor();
+    options_.exactly_once = false;
+  }
 
   PostingMachine posting_;
   ThreadedMachine threaded_{posting_};

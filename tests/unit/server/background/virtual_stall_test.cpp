@@ -108,7 +108,7 @@ TEST_F(Runner, FindsEachPartOnceEvenInsideAWrapperThatDeclaresNothing) {
   runner.use_node_executor(&executor_);
   (void)runner.applied();
   EXPECT_EQ(runner.machine_traits().parts.workers.size(), 2u);
-  EXPECT_TRUE(runner.machine_traits().parts.has_sessions);
+  EXPECT_NE(runner.machine_traits().parts.sessions, nullptr);
 }
 
 }  // namespace

@@ -100,27 +100,30 @@ TEST_P(StoreAppliesOnce, ABackupAfterARestartHasTheTimeOfTheLog) {
   EXPECT_NE(back_up(*member, "monday").value().snapshot.base.time, WallTime());
 }
 
-TEST_P(StoreAppliesOnce, AStartWithoutItsSessionsIsRefusedBehindEveryWrapper) {
-  wrapper_ = Wrapper::sessions;
-  const std::string state = started(options("old"))->submit("a").reply;
+TEST_P(StoreAppliesOnce, ItsSessionsAreKeptBehindEveryWrapperThatDoesNotHideIt) {
+  std::string state = started(options("old"))->submit("a").reply;
+  for (int round = 0; round < 6; ++round) {
+    const auto member = program(options("old"));
+    ForwardingMachine forwarding(*member->database);
+    member->machine = &forwarding;
+    member->options.machine_thread = round % 2 == 1;
+    ASSERT_TRUE(succeeds(member->open()));
+    const std::string reply = member->submit("b").reply;
+    EXPECT_GT(reply.size(), std::exchange(state, reply).size());
+    member->replica.reset();
+  }
   const auto wrong = program(options("old"));
-  ForwardingMachine forwarding(*wrong->database);
-  ThreadedMachine threaded(*wrong->database);
   OpaqueWrapper opaque(*wrong->database);
-  for (StateMachine* machine : std::vector<StateMachine*>{wrong->database.get(), &forwarding, &threaded, &opaque})
-    EXPECT_TRUE(fails(open_with(*wrong, *machine), ErrorCode::failed, "put a SessionMachine around it"));
+  wrong->options.exactly_once = false;
+  EXPECT_TRUE(fails(open_with(*wrong, opaque), ErrorCode::failed, "was built with sessions"));
   EXPECT_EQ(started(options("old"))->state(), state);
 }
 
-TEST_P(StoreAppliesOnce, AWrapperInsideTheSessionsIsRefusedAtTheFirstStart) {
+TEST_P(StoreAppliesOnce, AWrapperThatHidesItFromTheSessionsIsRefusedAtTheFirstStart) {
   const auto wrong = program(options("old"));
-  ForwardingMachine forwarding(*wrong->database);
   OpaqueWrapper opaque(*wrong->database);
-  for (StateMachine* wrapper : std::vector<StateMachine*>{&forwarding, &opaque}) {
-    SessionMachine sessions(*wrapper);
-    EXPECT_TRUE(fails(open_with(*wrong, sessions), ErrorCode::failed, "directly around the store"));
-  }
-  wrapper_ = Wrapper::sessions;
+  SessionMachine sessions(opaque);
+  EXPECT_TRUE(fails(open_with(*wrong, sessions), ErrorCode::failed, "hides the database store"));
   EXPECT_NE(started(options("old"))->submit("a").reply, "");
 }
 
@@ -129,6 +132,7 @@ TEST_P(StoreAppliesOnce, AWrapperAroundTheSessionsIsRefusedOnlyIfItHidesTimers) 
   const auto open_wrapped = [this] {
     const auto member = program(options("old"));
     OpaqueWrapper opaque(*member->outer);
+    member->options.exactly_once = false;
     return open_with(*member, opaque);
   };
   started(options("old"))->submit("a");

@@ -142,6 +142,7 @@ struct Program {
     if (database) machine = database.get();
     if (wrapper == Wrapper::sessions) outer = std::make_unique<SessionMachine>(*machine);
     if (wrapper == Wrapper::speculative) outer = std::make_unique<SpeculativeMachine>(diary);
+    if (wrapper == Wrapper::speculative) options.exactly_once = false;
     if (outer) machine = outer.get();
     if (wrapper == Wrapper::gate) {
       options.gate = &files.emplace(

@@ -66,8 +66,8 @@ TEST_F(Restore, AnotherKindOfStateMachineFails) {
   wrapper_ = Wrapper::sessions;
   run_old_cluster();
   int attempt = 0;
-  for (const auto& [store, wrapper] : {std::pair(Store::sqlite, Wrapper::none), std::pair(Store::wal, Wrapper::none),
-                                       std::pair(Store::rocksdb, Wrapper::sessions)}) {
+  for (const auto& [store, wrapper] :
+       {std::pair(Store::rocksdb, Wrapper::none), std::pair(Store::rocksdb, Wrapper::sessions)}) {
     store_ = store;
     wrapper_ = wrapper;
     const ReplicaOptions fresh = options(fmt::format("new{}", ++attempt));
@@ -158,9 +158,10 @@ class Versions final : public StateMachine {
   bool was_asked_ = false;
 };
 
-Result<Applied> submit_on_own_loop(const ReplicaOptions& options, std::uint32_t version, std::string_view command) {
+Result<Applied> submit_on_own_loop(ReplicaOptions options, std::uint32_t version, std::string_view command) {
   boost::asio::io_context loop(1);
   Versions machine(loop, version);
+  options.exactly_once = false;
   auto replica = Replica::open(options, machine, loop);
   if (!replica) return std::unexpected(replica.error());
   std::optional<Result<Applied>> applied;

@@ -103,6 +103,8 @@ TEST_F(MachineAtOpen, NeedsSnapshotsUnlessItKeepsTheWholeLog) {
 }
 
 TEST_F(MachineAtOpen, FollowsBothRulesWithoutBeingASimpleMachine) {
+  EXPECT_THAT(refusal_of(raw_), HasSubstr("set `exactly_once` to false"));
+  sole_.options.exactly_once = false;
   EXPECT_THAT(refusal_of(raw_), HasSubstr("keeps_whole_log"));
   raw_.keeps_whole_log = true;
   ASSERT_EQ(refusal_of(raw_), "");

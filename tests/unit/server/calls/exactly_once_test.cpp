@@ -1,12 +1,10 @@
-// ReplicaOptions::exactly_once, CallOptions::expected_term, and sessions that a restore adds, on virtual time.
+// ReplicaOptions::exactly_once and CallOptions::expected_term, on virtual time.
 #include <map>
 #include <vector>
 
 #include "core/base/byte_text.hpp"
 #include "fixtures.hpp"
-#include "image_store.hpp"
-#include "server/offline/restore.hpp"
-#include "snapshot_bytes.hpp"
+#include "runtime/machine/session_numbers.hpp"
 
 namespace keel::test {
 namespace {
@@ -17,11 +15,8 @@ using testing::HasSubstr;
 
 class ExactlyOnce : public Diaries {
  protected:
-  void found(std::uint64_t count, SessionLimits limits = {}) {
-    start_founders(count, [&](ReplicaOptions& options) {
-      options.sessions = limits;
-      options.exactly_once = true;
-    });
+  void found(std::uint64_t count, std::optional<SessionLimits> limits = {}) {
+    start_founders(count, [&](ReplicaOptions& options) { options.sessions = limits; });
   }
   std::vector<std::string> submit_all(const Server& server, std::vector<std::string> commands,
                                       std::optional<Term> term = {}) {
@@ -52,17 +47,6 @@ class ExactlyOnce : public Diaries {
   }
 };
 
-TEST_F(ExactlyOnce, IsRefusedWithoutSessionsBeforeAnythingIsStored) {
-  Server& server = add_next_server(1, {1});
-  server.options.exactly_once = true;
-  const Error why = error_of(try_start(server));
-  EXPECT_EQ(why.code, ErrorCode::invalid);
-  EXPECT_THAT(why.message, HasSubstr("set `ReplicaOptions::sessions`"));
-  server.options.sessions = SessionLimits();
-  start_as_founder(server);
-  EXPECT_EQ(submit(server, "a"), "a");
-}
-
 TEST_F(ExactlyOnce, CommandsThatWaitForTheSessionShareItAndKeepTheirOrder) {
   found(3);
   const Server& server = follower();
@@ -84,14 +68,14 @@ TEST_F(ExactlyOnce, ACommandWithAnUnknownOutcomeIsRepeatedAndAppliedOnce) {
 }
 
 TEST_F(ExactlyOnce, AnExpiredSessionIsRenewed) {
-  found(3, {.sessions = 1});
+  found(3, SessionLimits{.sessions = 1});
   std::string expected;
   for (const std::size_t place : {0U, 1U, 0U, 2U, 1U})
     EXPECT_EQ(submit(servers_[place], "x"), expected += "x");
 }
 
 TEST_F(ExactlyOnce, ACommandThatAnExpiredSessionMayHaveAppliedIsNotRepeated) {
-  found(3, {.sessions = 1});
+  found(3, SessionLimits{.sessions = 1});
   const Server& server = follower();
   ASSERT_EQ(submit(server, "a"), "a");
   EXPECT_EQ(end(lose_reply(server)), "leadership_lost");
@@ -122,8 +106,6 @@ TEST_F(ExactlyOnce, ClosingEndsTheCommandsThatWaitForTheSession) {
 TEST_F(ExactlyOnce, ABusyLeaderGetsNoCommandWithoutASession) {
   const std::string large(4000, 'x');
   start_founders(3, [&](ReplicaOptions& options) {
-    options.sessions = SessionLimits();
-    options.exactly_once = true;
     add_tuning(options, [&](ReplicaSettings& settings) {
       // After `large` there is room for one letter, but not for a new session.
       settings.node.raft.max_entry_bytes = large.size();
@@ -141,55 +123,9 @@ TEST_F(ExactlyOnce, ABusyLeaderGetsNoCommandWithoutASession) {
   EXPECT_NE(server.process->machine.last_sequence(), 0U);
 }
 
-// The parameter says whether the log is in a store from `make_log`.
-class ExactlyOnceLater : public ExactlyOnce, public testing::WithParamInterface<bool> {};
-INSTANTIATE_TEST_SUITE_P(Logs, ExactlyOnceLater, testing::Bool());
-
-TEST_P(ExactlyOnceLater, IsRefusedUntilTheReplicaHasRunWithSessions) {
-  start_founders(3, [](ReplicaOptions& options) {
-    if (!GetParam()) return;
-    options.make_log = [image = std::make_shared<LogImage>()](Executor& executor, const LogIdentity&) {
-      return std::make_unique<ImageStore>(executor, image);
-    };
-  });
-  ASSERT_EQ(submit(leader(), "a"), "a");
-  run_for(5s);
-  Server& first = servers_.front();
-  first.options.sessions = SessionLimits();
-  first.options.exactly_once = true;
-  for (int attempt = 0; attempt < 2; ++attempt)
-    ASSERT_THAT(error_of(try_start(first)).message, HasSubstr("first start every member with `sessions`"));
-  EXPECT_EQ(submit(leader(), "b"), "ab");
-
-  for (const bool exactly_once : {false, true}) {
-    for (Server& server : servers_) {
-      server.options.sessions = SessionLimits();
-      server.options.exactly_once = exactly_once;
-      start(server);
-      must(wait_until_ready(server));
-      run_for(1s);
-    }
-  }
-  EXPECT_EQ(submit(first, "c"), "abc");
-  EXPECT_NE(first.process->machine.last_sequence(), 0U);
-}
-
-TEST_F(ExactlyOnce, AnOnlyMemberGetsItTogetherWithSessions) {
-  start_founders(1);
-  Server& server = leader();
-  ASSERT_EQ(submit(server, "a"), "a");
-  run_for(5s);
-  server.options.sessions = SessionLimits();
-  server.options.exactly_once = true;
-  start(server);
-  EXPECT_EQ(submit(server, "b"), "ab");
-}
-
 // Half of the commands are in the replicas' own sessions, and half in sessions that their callers have opened.
 TEST_F(ExactlyOnce, OverloadAndPartitionsRepeatAndLoseNothing) {
   start_founders(3, [](ReplicaOptions& options) {
-    options.sessions = SessionLimits();
-    options.exactly_once = true;
     add_tuning(options, [](ReplicaSettings& settings) { settings.node.max_waiting_commands = 3; });
   });
   ASSERT_EQ(submit(leader(), ""), "");
@@ -267,6 +203,15 @@ TEST_F(ExactlyOnceOnFullDisks, ACommandThatFreesSpaceNeedsNoNewSession) {
   EXPECT_NE(leader().process->machine.last_sequence(), 0U) << "the session opens as soon as it fits";
 }
 
+TEST_F(ExactlyOnceOnFullDisks, ALeaderWithSpaceRefusesACommandThatIsOnlyToFreeSome) {
+  found(1);
+  must(wait_until_ready(leader()));
+  const auto refused = await<Applied>([&](Completion<Applied> done) {
+    leader().node().submit(as_bytes(std::string_view("-")), {.sequence = only_to_free_space}, std::move(done));
+  });
+  EXPECT_EQ(shown(refused), "overloaded");
+}
+
 TEST_F(ExactlyOnceOnFullDisks, ACommandWithoutASessionIsNotRepeated) {
   found_on_small_disks(3);
   fill_disks();
@@ -336,7 +281,7 @@ TEST_F(ExactlyOnceOnFullDisks, ACommandWithoutASessionEndsThoseThatItPasses) {
 class ExpectedTerm : public ExactlyOnce, public testing::WithParamInterface<bool> {};
 
 TEST_P(ExpectedTerm, KeepsACommandOutOfEveryOtherTerm) {
-  GetParam() ? found(3) : start_founders(3);
+  start_founders(3, [](ReplicaOptions& options) { options.exactly_once = GetParam(); });
   const Server& server = follower();
   const Term term = leader().node().raft().term();
   EXPECT_EQ(submit(server, "a", {.expected_term = term}), "a");
@@ -350,51 +295,6 @@ TEST_P(ExpectedTerm, KeepsACommandOutOfEveryOtherTerm) {
 }
 
 INSTANTIATE_TEST_SUITE_P(WithAndWithoutSessions, ExpectedTerm, testing::Bool());
-
-class AddedSessions : public ExactlyOnce {
- protected:
-  struct Backup {
-    BackupInfo info;
-    SnapshotBytes bytes;
-  };
-  Backup back_up(const Server& server) {
-    Backup backup{must(await<BackupInfo>([&](auto done) { server.group().save_for_backup({}, std::move(done)); })), {}};
-    backup.bytes = must(await<SnapshotBytes>(
-        [&](auto done) { server.group().read_backup(backup.info.snapshot.base.position.index, 0, std::move(done)); }));
-    return backup;
-  }
-  // Restores the only member of a new cluster with sessions. Pieces of five bytes split every head.
-  Result<void> restore_next(const Backup& backup) {
-    Server& server = add_next_server(size() + 1, {size() + 1});
-    server.options.sessions = SessionLimits();
-    server.options.exactly_once = true;
-    sim::SimPlatform tool(server.computer);
-    return restore_directory(tool, server.options, backup.info, std::make_unique<ByteSource>(backup.bytes, 5), {});
-  }
-};
-
-TEST_F(AddedSessions, ARestoreAddsThemOnceAndKeepsStateAndTimers) {
-  for (const std::string first : {"", "a", "+"}) {
-    Server& old = add_next_server(size() + 1, {size() + 1});
-    start_as_founder(old);
-    ASSERT_EQ(submit(old, first), first);
-    std::string expected = first;
-    for (int round = 0; round < 2; ++round) {
-      must(restore_next(back_up(servers_.back())));
-      start(servers_.back());
-      EXPECT_EQ(submit(servers_.back(), "b"), expected += "b");
-      EXPECT_EQ(servers_.back().node().status().timers, first == "+" ? 1U : 0U);
-    }
-  }
-}
-
-TEST_F(AddedSessions, ADamagedBackupIsStillRefused) {
-  start_founders(1);
-  ASSERT_EQ(submit(leader(), "a"), "a");
-  Backup backup = back_up(leader());
-  backup.bytes.back() = std::byte{'z'};
-  EXPECT_EQ(error_of(restore_next(backup)).code, ErrorCode::corrupt);
-}
 
 }  // namespace
 }  // namespace keel::test

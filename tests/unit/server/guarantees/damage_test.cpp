@@ -109,7 +109,7 @@ TEST_P(Guarantees, AMemberThatHasLostAnyOneFileLosesNoWrite) {
 
 TEST_P(Guarantees, AMajorityWithoutItsLogsDestroysNothingUntilTheFilesAreBack) {
   found();
-  write(20, large);
+  write(19, large);
   kill_all();
   start(3);
   for (std::uint64_t id = 1; id <= 2; ++id) {

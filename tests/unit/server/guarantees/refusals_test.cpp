@@ -25,6 +25,7 @@ class GroupRefusals : public Guarantees {
   void found_with() {
     deploy({.members = 1});
     farm().server(1).options.make_machine = [](const GroupInfo&) { return std::make_unique<Machine>(); };
+    farm().server(1).options.exactly_once = false;
     cluster().found();
   }
   Result<void> split() {

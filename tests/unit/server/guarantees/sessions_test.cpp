@@ -38,13 +38,11 @@ TEST_P(Guarantees, AMembersSessionOutlivesALeaderWhoseAnswerIsLost) {
   EXPECT_EQ(must(count_on(id, "b")), 1u);
 }
 
-TEST_P(Guarantees, AMemberThatRestartsWithoutSessionsDoesNotServe) {
+TEST_P(Guarantees, AMemberThatRestartsWithoutTheOptionKeepsItsSessions) {
   found({.has_sessions = true});
   must(farm().wait<std::string>([&](auto done) { cluster().send(sim::KeyWrite{.key = "b"}.text(), std::move(done)); }));
   cluster().kill(3);
   farm().server(3).options.sessions.reset();
-  EXPECT_FALSE(cluster().start(3) && count_on(3, "b"));
-  farm().server(3).options.sessions.emplace();
   start(3);
   expect_all_writes();
   EXPECT_EQ(must(count_on(3, "b")), 1u);

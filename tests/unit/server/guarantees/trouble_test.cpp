@@ -80,6 +80,7 @@ TEST_P(Guarantees, TheOthersServeWhileOneDiskIsFull) {
 TEST_P(Guarantees, AMemberWhoseMachineHangsStopsLeadingAndServingUntilItResumes) {
   found({.is_threaded = true});
   const std::uint64_t id = leader();
+  must(submit(id, {.key = "c"}, 1s));  // opens the session
   cluster().hang_machine(id, true);
   EXPECT_FALSE(submit(id, {.key = "b"}, 1s));
   farm().run_for(6s);

@@ -273,6 +273,7 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public ReplicaFa
  private:
   static void tune(Server& server) {
     server.options.start = Start::existing;
+    server.options.exactly_once = false;
     server.options.admin = {.listen = server.address(9101), .token_file = "token"};
     server.options.clients = {.listen = server.address(7201),
                               .answer = [&server](std::string_view) { return server.files.text; },

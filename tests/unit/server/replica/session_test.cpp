@@ -96,10 +96,12 @@ class SessionTest : public testing::Test {
             .directory = folder_.path() / std::to_string(i + 1),
             .election_timeout = ports_.size() == 1 ? 100ms : 1000ms,
             .heartbeat_interval = 30ms,
-            .tune = [this, i](ReplicaSettings& settings) {
-              test::use_small_files(settings);
-              settings.wrap = [this, i](Transport& tcp) -> Transport& { return members_[i].ear.wrap(tcp); };
-            }};
+            .tune =
+                [this, i](ReplicaSettings& settings) {
+                  test::use_small_files(settings);
+                  settings.wrap = [this, i](Transport& tcp) -> Transport& { return members_[i].ear.wrap(tcp); };
+                },
+            .exactly_once = false};
   }
   Replica& replica(std::size_t id = 1) { return *members_[id - 1].replica; }
   Replica::Session open(std::size_t id = 1) { return replica(id).open_session(long_enough).get().value(); }
@@ -153,7 +155,8 @@ TEST_F(SessionTest, CallbacksAndTokensAnswerToo) {
 }
 
 TEST_F(SessionTest, IsClosedWhenItsHandleIsDestroyed) {
-  ASSERT_TRUE(replica().submit("0", long_enough).get());  // the table has more fields after the first command
+  open_in_log();  // the snapshot has a table only after the first session
+  ASSERT_TRUE(replica().submit("0", long_enough).get());
   const std::size_t empty = snapshot_size();
   {
     const Replica::Session session = open_in_log();
@@ -169,15 +172,15 @@ TEST_F(SessionTest, MayBeDestroyedAfterItsReplica) {
   session.reset();
 }
 
-TEST_F(SessionTest, NeedsASessionMachine) {
+TEST_F(SessionTest, NeedsAMachineThatCanKeepItsTable) {
+  struct OnDisk final : SimpleMachine {
+    Reply execute(const Command& /*command*/) override { return {}; }
+    [[nodiscard]] bool state_is_in_memory() const override { return false; }
+    MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
+  } on_disk;
   members_[0].replica.reset();
-  SavedSum sum;
-  auto plain = Replica::open(options(0), sum);
-  ASSERT_TRUE(plain) << plain.error().message;
-  const auto refused = plain->open_session(long_enough).get();
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::unsupported);
-  EXPECT_THAT(refused.error().message, HasSubstr("SessionMachine"));
+  Replica plain = Replica::open(options(0), on_disk).value();
+  EXPECT_EQ(plain.open_session(long_enough).get().error().code, ErrorCode::unsupported);
 }
 
 class ThreeReplicas : public SessionTest {

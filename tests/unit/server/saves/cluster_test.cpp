@@ -241,6 +241,7 @@ TEST_F(SlowSaves, AQuickSaveOfALargeStateMovesNoLeader) {
   found();
   set_save_time(5ms);
   grow();
+  expect(0, 100ms);  // large commands take their time
   save_everywhere(150ms);
   save_everywhere(1ms);
   expect(0, 50ms);

@@ -144,6 +144,7 @@ TEST_P(JoinOrFound, ARemovedServerStaysOutUntilItsNextStartAndKeepsOneCopy) {
 
 TEST_P(JoinOrFound, SettingAsideSurvivesAPowerCutAtEachStep) {
   ASSERT_TRUE(found() && grow(3));
+  run_for(2s);  // a start would complete a write that the kill has interrupted
   kill(4);
   ASSERT_TRUE(remove(4));
   sim::SimMedia& media = at(4).computer.media;

@@ -56,11 +56,6 @@ TEST_F(SqliteStoreTest, ACommandOfASessionCountsOnceAcrossARestart) {
   EXPECT_EQ(balances(), "70 130 100");
 }
 
-TEST_F(SqliteStoreTest, AStateWithoutATableOfSessionsIsRefused) {
-  life_->run("1 2 30");
-  EXPECT_THROW(life_->sessions.applied(), std::runtime_error) << "the node catches it, and does not start";
-}
-
 TEST_F(SqliteStoreTest, AFailedCommandChangesNothingAndAnswersItsError) {
   EXPECT_THAT(life_->run("1 2 101"), HasSubstr("CHECK constraint failed"));
   EXPECT_EQ(balances(), "100 100 100");
