@@ -218,8 +218,9 @@ class WorkBesideFault {
       }
       return std::string();
     };
-    // A snapshot waits 30 s for its reader, and holds the log meanwhile.
-    site_.await("disk use", find_long_log, admin_.has_unread_backup(group.info.id) ? 40s : 10s);
+    // A snapshot waits 30 s for its reader, and holds the log meanwhile. A machine that hangs is replaced only after
+    // `max_machine_stall` and `max_machine_hang`, which are 12 s together.
+    site_.await("disk use", find_long_log, admin_.has_unread_backup(group.info.id) ? 40s : 13s);
     scene_.users.set_consumer_paused(false);
   }
   // The full host misses a move, and sleeps under a leader that it may not know as a member. That leader dies, and the
