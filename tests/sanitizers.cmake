@@ -21,7 +21,7 @@ if(KEEL_SANITIZE MATCHES "thread")
        "unit/stores/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
        "unit/runtime/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
        "unit/server/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"
-       "unit/server/calls/(admission|exactly_once|leader|order)_"
+       "unit/server/calls/(admission|exactly_once|leader|order|session_levels)_"
        # The same tests run on a database that is instrumented.
        "unit/hosts/ranges/rocksdb_"
        # RocksDB is not instrumented.
