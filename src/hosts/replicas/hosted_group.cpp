@@ -171,7 +171,6 @@ void HostedGroup::start() {
     return shared_.listener.on_event(*this, NodeFailed{started.error()});
   }
   calls_.serve(*node_, has_sessions(*machine_));
-  if (shared_.options.exactly_once) calls_.share_session();
   calls_.run_queries_on(*machine_);
   calls_.after_each_batch([&turns = shared_.turns] { turns.run_newest(); });
   state_ = State::running;

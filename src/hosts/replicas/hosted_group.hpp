@@ -172,7 +172,9 @@ class HostedGroup final : private Observer {
   enum class State : std::uint8_t { waiting, running, stopped };
 
   HostedGroup(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores)
-      : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
+      : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {
+    if (shared_.options.exactly_once) calls_.share_session();  // calls may come before the start
+  }
   void release();
   void close_leader_work();
   [[nodiscard]] bool has_trusted_majority() const;

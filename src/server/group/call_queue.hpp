@@ -38,7 +38,7 @@ class CallQueue {
     node_ = &node;
     has_sessions_ = has_sessions;
   }
-  // Before the first call, for a machine with sessions. See ReplicaOptions::exactly_once.
+  // Before any other thread knows this queue. See ReplicaOptions::exactly_once.
   void share_session() { is_exactly_once_ = true; }
   // Before the first query.
   void run_queries_on(StateMachine& machine) { machine_ = &machine; }
