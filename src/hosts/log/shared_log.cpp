@@ -88,6 +88,9 @@ void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void
     live_bytes_ += group.live_bytes();
     cleaning_.find_large_chunks(id, group);
   }
+  // A torn write ends its segment early. Trailers and large chunks leave gaps too, but copies would have those again.
+  const std::uint64_t usual = stretches_.bytes() + (stretches_.bytes() / 8) + cleaning_.large_bytes() + segment_bytes_;
+  stretches_.add_gaps(above(log_.stats().bytes, usual));
   update_floors();
   update_ledger();
   if (first.empty()) return done({});

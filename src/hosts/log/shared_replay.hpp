@@ -19,6 +19,12 @@ class Stretches {
     stretches_.back() = {last, stretches_.back().bytes + bytes};
     bytes_ += bytes;
   }
+  // Unused space somewhere in the log's files. It counts until the newest stretch is cleaned.
+  void add_gaps(std::uint64_t bytes) {
+    if (stretches_.empty()) return;
+    stretches_.back().bytes += bytes;
+    bytes_ += bytes;
+  }
   // The last entry of the oldest stretch; empty while that stretch is the only one.
   [[nodiscard]] std::optional<Index> oldest_end() const {
     return stretches_.size() > 1 ? std::optional(stretches_.front().last) : std::nullopt;

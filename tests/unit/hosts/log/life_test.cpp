@@ -371,6 +371,29 @@ TEST(SharedLog, RestartsUseUpNoSegments) {
   EXPECT_EQ(life.shared.media.files(), (std::vector<std::string>{"log-00000001", "log-00000002", "notes", "vote"}));
 }
 
+// A torn write ends its segment, however little that holds.
+TEST(SharedLog, TheSegmentsThatPowerCutsHaveEndedAreCleaned) {
+  SharedDisk shared;
+  ASSERT_TRUE(shared.open());
+  shared.log->begin_group(GroupId(1), {});
+  const auto append = [&] {
+    shared::GroupLog log(*shared.log, GroupId(1));
+    const Index next = log.stats().last.next();
+    return shared.wait<void>(
+        [&](auto done) { log.write(conformance::append(next, next, Term(1), 900), std::move(done)); });
+  };
+  for (int cuts = 0; cuts < 60; ++cuts) {
+    ASSERT_TRUE(append());
+    shared.media.crash_at(1);
+    (void)append();
+    shared.media.crash_at(0);
+    ASSERT_TRUE(shared.open());
+  }
+  ASSERT_TRUE(append());
+  shared.executor->run_until_idle();
+  EXPECT_LT(shared.media.used_bytes(), 1u << 20);
+}
+
 TEST(SharedLog, OneSyncServesAllGroupsThatWait) {
   SharedDisk shared(1, 8u << 20);
   ASSERT_TRUE(shared.open());
