@@ -71,12 +71,12 @@ upgrade_check() {
   # An installation has no Python package, so --old needs the commit too.
   commit=$(<tests/upgrade/old-commit)
   git cat-file -e "$commit^{commit}" || die "this checkout lacks commit $commit of the old release. Run git fetch --unshallow."
-  build debug keelkv keelctl upgrade_host keel_c
+  build debug keelkv keelctl upgrade_host upgrade_shop keel_c
   [[ -z $old ]] || exec tests/upgrade/run build/debug/bin "$old" "$old/../include" "$old/.."
   say "Building the old release"
   tree=$(tree_of "$commit")
-  (cd "$tree" && cmake --preset debug -DKEEL_{BUILD_TESTS,BUILD_BENCH,WITH_ROCKSDB,WITH_LMDB}=OFF >/dev/null &&
-    "${huge_pages[@]}" cmake --build build/debug --parallel "$jobs" --target keelkv keelctl keel_replica keel_c >&2) ||
+  (cd "$tree" && cmake --preset debug -DKEEL_{BUILD_TESTS,BUILD_BENCH,WITH_LMDB}=OFF -DKEEL_WITH_ROCKSDB=ON >/dev/null &&
+    "${huge_pages[@]}" cmake --build build/debug --parallel "$jobs" --target keelkv keelctl keel_replica keel_rocksdb keel_c >&2) ||
     die "cannot build the old release"
   tests/upgrade/run build/debug/bin "$tree/build/debug/bin" "$tree/include" "$tree/build/debug"
 }

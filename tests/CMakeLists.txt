@@ -457,6 +457,10 @@ if(TARGET keel_replica)  # for ./dev upgrade-check and monitoring_hosts
   target_link_libraries(upgrade_host PRIVATE keel_replica fmt::fmt)
   keel_precompile(upgrade_host server)
 endif()
+if(TARGET keel_replica AND KEEL_WITH_ROCKSDB)  # for ./dev upgrade-check
+  add_executable(upgrade_shop EXCLUDE_FROM_ALL upgrade/shop.cpp)
+  target_link_libraries(upgrade_shop PRIVATE keel_replica keel_rocksdb)
+endif()
 
 if(with_scripts)
   add_test(NAME without_boost COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/without-boost" "${CMAKE_CXX_COMPILER}"

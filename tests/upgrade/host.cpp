@@ -1,5 +1,5 @@
 // A keel::Host that hosts.py drives through its standard input. It is compiled with the old release too, so it uses nothing newer
-// than 0.6.0. Usage: upgrade_host ID DIRECTORY ADMIN JOIN_THROUGH|- ID=ADDRESS...
+// than 0.6.0. Usage: upgrade_host ID DIRECTORY ADMIN JOIN_THROUGH|- ID=ADDRESS... [sessions]
 #include "keel/host.hpp"
 
 #include <iostream>
@@ -69,10 +69,10 @@ int main(int argc, char** argv) {
       .cluster = "upgrade", .id = std::stoull(arguments.at(1)), .hosts = {}, .directory = arguments.at(2)};
   options.admin.listen = arguments.at(3);
   if (arguments.at(4) != "-") options.join_through = {arguments.at(4)};
-  for (const std::string& each : std::span(arguments).subspan(5))
+  if (arguments.back() == "sessions") options.sessions.emplace();
+  for (const std::string& each : std::span(arguments).first(arguments.size() - (options.sessions ? 1 : 0)).subspan(5))
     options.hosts[std::stoull(each)] = each.substr(each.find('=') + 1);
   options.make_machine = [](const keel::GroupInfo&) { return std::make_unique<Counters>(); };
-  options.sessions.emplace();
   options.log = [](const keel::LogLine& line) { std::cerr << line.text << "\n"; };
   options.log_bytes = 0;
   options.segment_bytes = 256u << 10;

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Upgrades a cluster of hosts under writes, takes it back, upgrades it again, and raises its format level.
 
-No host is told how to start, so each release uses its default.
+No host is told how to start, so each release uses its default. It runs without the option `sessions`, and then with it.
 Usage: hosts.py OLD NEW, two folders with upgrade_host (host.cpp) and keelctl. KEEL_PORT: as for check.py.
 """
 import itertools
@@ -102,6 +102,7 @@ def expect_keys(host, group, keys):
 
 class HostsCheck:
     node_class = Host
+    options = ()
 
     def __init__(self, old, new, cluster):
         self.old, self.new, self.cluster = old, new, cluster
@@ -162,7 +163,7 @@ class HostsCheck:
     def found(self):
         hosts = self.cluster.members = [self.cluster.new_node() for _ in range(3)]
         for host in hosts:
-            host.flags = ["-", *(f"{each.id}={each.address}" for each in hosts)]
+            host.flags = ["-", *(f"{each.id}={each.address}" for each in hosts), *self.options]
             host.start(self.old)
         for words in (("create", 1), ("remind", 1, "b"), ("name", 1, "export")):
             hosts[0].insist(*words)
@@ -197,7 +198,7 @@ class HostsCheck:
 
     def join(self, version, through):
         host = self.cluster.new_node()
-        host.flags = [through.admin, f"{host.id}={host.address}"]
+        host.flags = [through.admin, f"{host.id}={host.address}", *self.options]
         host.start(version)
         self.cluster.members.append(host)
         self.passed(f"{host} joins through {through}")
@@ -254,5 +255,10 @@ class HostsCheck:
         self.passed(f"all hosts are killed, and start with the {version.name} version")
 
 
+class HostsWithSessionsCheck(HostsCheck):
+    options = ("sessions",)
+
+
 if __name__ == "__main__":
     run_check(HostsCheck, __doc__)
+    run_check(HostsWithSessionsCheck, __doc__)

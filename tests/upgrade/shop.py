@@ -1,4 +1,5 @@
 """shop.py PROGRAM STORE OPTIONS: one replica of a typed machine, for typed.py. OPTIONS are those of Replica, as JSON.
+With "servers" among them, it is a Client instead. STORE is then that of the servers, which may be shop.cpp's "rocksdb".
 
 It answers each line of its input, "order KEY" or "orders", with a line, and closes at the end of its input.
 """
@@ -44,22 +45,38 @@ class InSqlite(keel.TypedMachine, keel.SqliteStore):
         return self.sql("SELECT key, price FROM orders ORDER BY rowid")
 
 
+class OverBytes:
+    """The calls of shop.cpp."""
+
+    def __init__(self, client):
+        self._client = client
+
+    def order(self, key):
+        return int(self._client.submit(str(key), timeout=TIMEOUT).reply)
+
+
+def serve(shop):
+    for line in sys.stdin:
+        name, *keys = line.split()
+        try:
+            reply = json.dumps(getattr(shop, name)(*map(int, keys)), separators=(",", ":"))
+        except keel.Error as error:
+            reply = f"error {error!r}"
+        print(reply, flush=True)
+
+
 def main(program, store, options):
     # The class has the program's name as a constant, so Keel's default name of the release follows it.
-    class Shop({"memory": InMemory, "sqlite": InSqlite}[store]):
+    class Shop(InSqlite if store == "sqlite" else InMemory):
         PROGRAM = program
 
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
+    if "servers" in options:
+        with keel.Client(**options) as client:
+            return serve(OverBytes(client) if store == "rocksdb" else Shop.on(client, timeout=TIMEOUT))
     options["members"] = {int(number): address for number, address in options["members"].items()}
     with keel.Replica(Shop(), **options) as replica:
-        shop = Shop.on(replica, timeout=TIMEOUT)
-        for line in sys.stdin:
-            name, *keys = line.split()
-            try:
-                reply = json.dumps(getattr(shop, name)(*map(int, keys)), separators=(",", ":"))
-            except keel.Error as error:
-                reply = f"error {error!r}"
-            print(reply, flush=True)
+        serve(Shop.on(replica, timeout=TIMEOUT))
 
 
 if __name__ == "__main__":

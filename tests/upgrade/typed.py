@@ -4,14 +4,14 @@
 Usage: typed.py OLD NEW [WORD...]. OLD and NEW are the folders `bin` of an installation or a build tree, with libkeel-c.
 OLD runs with the Python package of the commit in the file old-commit, and NEW with the package of this checkout. No
 node is told how to start. The runs with the word "same" or "sessions" upgrade once more at their end, raise the format
-level, and restart.
+level, and restart. A client of the old Keel writes all the time, with a session in the runs that have that word.
 
 A run has one word of each line. The WORDs select runs, and a line without any keeps all its words.
     same sessions named fix change
                               the program stays: with default options, with `sessions` until the level has risen, or
                               with a name of its own for its release;
                               or it changes together with Keel, in some results or in all. The way back keeps it.
-    memory sqlite             where the state is
+    memory sqlite rocksdb     where the state is; the last runs shop.cpp as `upgrade_shop`, whose program stays
     stop kill                 how each node ends
     leader-last leader-first  the order of the nodes
 """
@@ -30,7 +30,7 @@ from cluster import NEWEST_LEVEL, Refused, Version, expect, passes, wait_for
 from hosts import Host
 
 HERE = Path(__file__).resolve().parent
-CHOICES = (("same", "sessions", "named", "fix", "change"), ("memory", "sqlite"), ("stop", "kill"),
+CHOICES = (("same", "sessions", "named", "fix", "change"), ("memory", "sqlite", "rocksdb"), ("stop", "kill"),
            ("leader-last", "leader-first"))
 CHANGED_PRICE = 9  # only the changed programs give it
 
@@ -54,9 +54,15 @@ class Shop(Host):
         self.version = version
         with self._asking, self.log.open("a") as log:
             print(f"== starting {self}", file=log, flush=True)
-            self._process = subprocess.Popen([sys.executable, "-B", HERE / "shop.py", *self.flags], bufsize=0,
-                                             env=version.environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                             stderr=log)
+            self._process = subprocess.Popen(self.command(), bufsize=0, env=version.environment(),
+                                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
+
+    def command(self):
+        program, store, options = self.flags
+        if store != "rocksdb" or "servers" in options:
+            return [sys.executable, "-B", HERE / "shop.py", program, store, json.dumps(options)]
+        return [self.version.programs / "upgrade_shop", str(self.id), self.data, self.admin, options["client_listen"],
+                "sessions" if options["sessions"] else "-", *(f"{id}={at}" for id, at in options["members"].items())]
 
     def orders(self):
         return json.loads(wait_for(f"{self} to answer a read", lambda: self.call("orders")))
@@ -105,13 +111,17 @@ class TypedCheck:
         self.program, self.store, self.ending, self.order = words
         self.changes = self.program in ("fix", "change")
         self.sets_sessions = self.program == "sessions"
-        self.writers = None
+        self.client = self.writers = None
 
     def run(self):
         nodes = self.cluster.members = [self.cluster.new_node() for _ in range(3)]
         for node in nodes:
             self.start(node, self.old, "first")
-        self.writers = Customers(nodes)
+        self.client = self.cluster.new_node()
+        self.client.flags = ["first", self.store, {"servers": [f"127.0.0.1:{node.port}" for node in nodes],
+                                                   "cluster": "shop", "exactly_once": self.sets_sessions}]
+        self.client.start(self.old)
+        self.writers = Customers([*nodes, self.client])
         try:
             self.passed("the old Keel founds a cluster")
             program = self.program if self.changes else "first"
@@ -134,10 +144,11 @@ class TypedCheck:
         options = {"cluster": "shop", "id": node.id, "directory": str(node.data),
                    "members": {each.id: each.address for each in self.cluster.members}, "admin_listen": node.admin,
                    "release": "shop 1.0" if self.program == "named" else None, "sessions": self.sets_sessions,
+                   "client_listen": f"127.0.0.1:{node.port}",
                    "snapshot_log_bytes": 64 << 10}  # so that there are snapshots
         if self.store == "memory":
             options["tuning"] = {"segment_bytes": 64 << 10}
-        node.flags = [program, self.store, json.dumps(options)]
+        node.flags = [program, self.store, options]
         node.start(version)
 
     def leader(self):
@@ -164,7 +175,7 @@ class TypedCheck:
 
     def passed(self, what):
         self.cluster.settle()
-        self.writers.wait_for_more(self.cluster.members)
+        self.writers.wait_for_more([*self.cluster.members, self.client])
         told = self.writers.told()
         changed = max(self.check_orders(node, told) for node in self.cluster.members)
         wait_for("keelctl verify to find that all members agree", self.all_agree)
@@ -207,6 +218,7 @@ def main():
         sys.exit(__doc__)
     old_programs, new_programs = (Path(each).resolve() for each in sys.argv[1:3])
     runs = list(itertools.product(*([word for word in line if word in words] or line for line in CHOICES)))
+    runs = [run for run in runs if run[1] != "rocksdb" or run[0] in ("same", "sessions")]
     failed = []
     with tempfile.TemporaryDirectory() as scratch:
         old = Keel("old", old_programs, extract_old_package(Path(scratch)))
