@@ -40,8 +40,8 @@ struct ClusterPlan {
   bool has_admin = false;   // each local server, and each range_host, has an admin port
 
   // The rest is for members.
-  // wal, sqlite, rocksdb or lmdb. In sqlite and rocksdb, each command also updates a row or key. sessions: wal, and a
-  // SessionMachine. The sustained benchmark has further names.
+  // wal, sqlite, rocksdb or lmdb. In sqlite and rocksdb, each command also updates a row or key. sessions: wal, with
+  // `exactly_once`. The sustained benchmark has further names.
   std::string store = "wal";
   unsigned spin_us = 0;  // see keel::run
   bool has_tls = false;

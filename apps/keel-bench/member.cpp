@@ -126,7 +126,8 @@ class BenchMember {
     options.observer = &announcer_;
     options.clients.listen = "127.0.0.1:0";
     StateMachine& machine = choose_store(options);
-    options.exactly_once = &machine != &nothing_;  // the peers have no sessions either
+    options.exactly_once =
+        &machine != &nothing_ || seat_.plan.store == "sessions";  // the peers have no sessions either
     auto replica = Replica::open(std::move(options), machine, loop_);
     if (!replica) return std::unexpected(replica.error());
     replica_.emplace(std::move(*replica));
@@ -147,7 +148,6 @@ class BenchMember {
         return std::make_unique<LmdbLogStore>(LmdbOptions{.file = seat_.data + "/log.mdb"}, executor, owner);
       };
     }
-    if (seat_.plan.store == "sessions") return sessions_;
     if (seat_.plan.store != "sqlite" && seat_.plan.store != "rocksdb") return nothing_;
     DatabaseStore& store = seat_.plan.store == "sqlite" ? static_cast<DatabaseStore&>(sqlite_) : rocksdb_;
     options.make_log = store.log();
@@ -206,7 +206,6 @@ class BenchMember {
       loop_.get_executor()};  // the disk thread posts completions to the event loop
   AsioExecutor executor_{loop_};
   Nothing nothing_;
-  SessionMachine sessions_{nothing_};
   SqliteStore sqlite_{counter_in(seat_.data)};
   RocksdbStore rocksdb_{counter_database_in(seat_.data)};
   Announcer announcer_;

@@ -18,7 +18,7 @@
 #include "keel/recipes/machine.hpp"
 #include "keel/replica.hpp"
 #include "keel/storage/database_store.hpp"
-#include "runtime/machine/machine_layers.hpp"
+#include "runtime/machine/machine_driver.hpp"
 #include "runtime/port/fork.hpp"
 
 namespace keel::c {
@@ -141,7 +141,7 @@ class ReplicaOwner final : public Owner {
   std::optional<Machine> machine_;
   std::unique_ptr<DatabaseStore> store_;
   std::optional<RecipeMachine> recipes_;
-  std::optional<MachineLayers> layers_;
+  std::optional<MachineDriver> driver_;
   std::optional<Replica> replica_;
 };
 

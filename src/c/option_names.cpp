@@ -21,7 +21,6 @@ constexpr OptionSpelling c_names[] = {
     {"ClientOptions::tls", "tls_directory"},
     {"ClientOptions::", ""},
     {"ReplicaOptions::clients", "client_listen"},
-    {"ReplicaOptions::sessions", "`sessions`"},
     {"ReplicaOptions::", ""},
     {"FollowOptions::wait", "`wait_ms`"},
     {"FollowOptions::linger", "`linger_ms`"},

@@ -45,18 +45,18 @@ ReplicaOwner::ReplicaOwner(const keel_replica_options& given, const keel_machine
   if (store_) options.make_log = store_->log();
   if (machine_ && !store_) machine_->admit(options.cluster, options.directory.string());
   // ReplicaOptions takes no lent thread, and the metrics need the machine's thread before the replica opens.
-  const int query_threads = number_between(given.query_threads, 0, MachineLayers::most_query_threads, "query_threads");
-  MachineLayers::Wanted wanted{.thread = given.machine_thread != 0 || query_threads > 0,
-                               .lent_thread = lent,
-                               .query_threads = static_cast<std::size_t>(query_threads),
-                               .has_due_task = [lent] { return lent->has_due_task(); }};
-  layers_.emplace(own_machine(given), wanted);
+  const int query_threads = number_between(given.query_threads, 0, MachineDriver::most_query_threads, "query_threads");
+  MachineDriver::Options wanted{.thread = given.machine_thread != 0 || query_threads > 0,
+                                .lent_thread = lent,
+                                .query_threads = static_cast<std::size_t>(query_threads),
+                                .has_due_task = [lent] { return lent->has_due_task(); }};
+  driver_.emplace(own_machine(given), wanted);
   options.sessions = Tuning(given).session_limits();
   if (given.sessions != 0 && !options.sessions) options.sessions.emplace();
   options.clients.answer = answerer();
-  options.admin.metrics = metrics_of(given, layers_->thread());
+  options.admin.metrics = metrics_of(given, driver_->thread());
   if (given.log != nullptr) options.log = [this](const LogLine& line) { log(line.level, line.subject, line.text); };
-  auto opened = Replica::open(std::move(options), layers_->outermost());
+  auto opened = Replica::open(std::move(options), driver_->outermost());
   if (!opened) use_c_name_of_time(opened.error().message);
   replica_.emplace(value_or_refuse(std::move(opened)));
   if (given.lease_ms != 0) share_lease(*replica_, duration_or_none(given.lease_ms, Duration(), "lease_ms"));
@@ -80,7 +80,7 @@ RecipeMachine::Answerer ReplicaOwner::answerer() {
 
 void ReplicaOwner::destroy() {
   replica_.reset();
-  layers_.reset();
+  driver_.reset();
   recipes_.reset();
   store_.reset();
   if (machine_) machine_->note_end();

@@ -18,6 +18,8 @@
 
 namespace keel {
 
+class MachineDriver;
+
 // What a node has found in its stores and its state machine when it starts.
 struct FoundAtStart {
   Notes notes;
@@ -28,6 +30,7 @@ struct FoundAtStart {
   std::shared_ptr<TimerMachine> timed = {};  // wraps the user's state machine; the pilot refers to this wrapper
   // The last entry that the node's own state has, or gets from the snapshot that is restored first.
   std::optional<Index> known = {};
+  std::shared_ptr<MachineDriver> driver = {};  // inside `timed`, for Pilot::sessions
 
   [[nodiscard]] Index last_known() const {
     return known.value_or(std::max(applied, snapshots.empty() ? Index() : snapshots.back().base.position.index));
@@ -81,6 +84,7 @@ struct Jobs {
   Runtime& node;
   const Pilot pilot;
   std::unique_ptr<FoundAtStart> found;  // null once the jobs have taken what they need
+  const std::shared_ptr<MachineDriver> driver = found->driver;
   const std::shared_ptr<TimerMachine> around_machine = found->timed;
   HostMemory host_memory;
 
@@ -93,7 +97,7 @@ struct Jobs {
       pilot.machine,
       {node.options().max_apply_bytes, node.options().internal.before_command ? 1 : node.options().max_apply_entries},
       {.base = node.raft().log().base().index, .node = found->last_known(), .machine = found->applied}};
-  MachineDigester digester{pilot.machine, node.executor(), [this](const DigestAt& digest) {
+  MachineDigester digester{pilot.machine, timed.stack().sessions, node.executor(), [this](const DigestAt& digest) {
                              if (!proof.take_digest(digest)) checker.digest_finished(digest);
                            }};
   MachineReports reports{node.options().raft.seed.drawn};
@@ -144,8 +148,7 @@ struct Jobs {
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 
   // commands/: commands and reads.
-  Proposer proposer{
-      {node, pilot.machine, clock, founding, holds, space, gate, applier, timed.stack(), versions, state}};
+  Proposer proposer{{node, clock, founding, holds, space, gate, applier, timed.stack(), versions, state}};
   Submitter submitter{{node, metadata, messenger, versions, gate, health, proposer}};
   ForwardServer forward_server{{node, messenger, versions, gate, proposer, submitter, member_changes, timed.stack()}};
   Reader reader{{node, applier, state, restorer, health, progress}};

@@ -8,6 +8,7 @@
 #include "node/impl.hpp"
 #include "node/start_plan.hpp"
 #include "runtime/machine/default_release.hpp"
+#include "runtime/machine/machine_driver.hpp"
 #include "runtime/machine/release_hash.hpp"
 
 namespace keel {
@@ -57,6 +58,14 @@ Result<T> call_part(std::string_view part, std::string_view when, Call call) {
   } catch (...) {
     return fail(ErrorCode::failed, fmt::format("{} threw {}", part, when));
   }
+}
+
+// Null without Pilot::sessions. A Replica and a Host have their own.
+Result<std::shared_ptr<MachineDriver>> drive(const Pilot& pilot) {
+  if (!pilot.sessions) return nullptr;
+  return call_part<std::shared_ptr<MachineDriver>>("the state machine", "when asked for its traits", [&] {
+    return std::make_shared<MachineDriver>(pilot.machine, MachineDriver::Options{.sessions = pilot.sessions});
+  });
 }
 
 NodeOptions options_in_force(NodeOptions options, const Pilot& pilot, const Recovered& log) {
@@ -135,7 +144,8 @@ Result<std::unique_ptr<Node>> Node::join(const Genesis& genesis, const NodeOptio
 Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& options, Pilot pilot,
                                          Executor& executor) {
   KEEL_TRY(validate(options));
-  const auto timed = std::make_shared<TimerMachine>(pilot.machine, pilot.timers);
+  KEEL_ASSIGN(const auto driver, drive(pilot));
+  const auto timed = std::make_shared<TimerMachine>(driver ? driver->outermost() : pilot.machine, pilot.timers);
   KEEL_ASSIGN(auto log, call_part<FoundLog>("the log store", "when opened", [&] { return open_log(pilot.log); }));
   NodeOptions own = options_in_force(options, pilot, log.recovered);
   auto plan = inspect_and_plan({first.genesis, first.joins, std::move(log)}, own, pilot, *timed, executor);
@@ -148,6 +158,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
 
   if (own.release == 0 && timed->stack().records_results) own.release = hash_of_release(default_release(pilot.machine));
   plan->found.timed = timed;
+  plan->found.driver = driver;
   const Index known = plan->found.last_known();
   const Pilot parts{pilot.transport, pilot.log, *timed, pilot.snapshots, pilot.observer, pilot.gate};
   auto impl = std::make_shared<Impl>(std::move(own), parts, executor, std::move(plan->raft), std::move(plan->found));

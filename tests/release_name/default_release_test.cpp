@@ -10,8 +10,8 @@
 #include <gtest/gtest.h>
 
 #include "keel/port/forwarding_machine.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
+#include "runtime/machine/session_machine.hpp"
 
 #ifndef KEEL_PLUGINS
 #define KEEL_PLUGINS "."

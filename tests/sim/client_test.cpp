@@ -13,9 +13,9 @@
 
 #include "client/dispatcher.hpp"
 #include "client/service.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/sim/world.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "seeds.hpp"
 
 namespace keel::sim {

@@ -7,11 +7,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/shrink.hpp"
 #include "operator_schedules.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "seeds.hpp"
 
 namespace keel::sim {

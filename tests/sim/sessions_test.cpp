@@ -13,9 +13,9 @@
 
 #include <gtest/gtest.h>
 
-#include "keel/port/session_machine.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "keel/sim/world.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "seeds.hpp"
 
 namespace keel::sim {

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "keel/port/durable_machine.hpp"
-#include "runtime/machine/passed_over.hpp"
 #include "test_executor.hpp"
 
 namespace keel::test {
@@ -25,7 +24,6 @@ struct HookValues {
     void restore_with(std::unique_ptr<SnapshotSource>, Index, Values, Completion<void>) override {}
     Result<Values> values() override { return {}; }
   } durable;
-  PassedOver passed_over;
   TestExecutor executor;
 };
 inline HookValues& hook_values() {
@@ -56,15 +54,10 @@ class RecordedHooks : public Base {
   void use_format_level(std::uint32_t level) override {
     if (level == 3) note("use_format_level");
   }
-  void omit_kept_replies() override { note("omit_kept_replies"); }
-  [[nodiscard]] std::string session_terms() const override { return note("session_terms"), "terms"; }
   [[nodiscard]] bool state_is_in_memory() const override { return note("state_is_in_memory"), true; }
   [[nodiscard]] bool takes_timer_batches() const override { return note("takes_timer_batches"), true; }
   [[nodiscard]] std::uint64_t steps_finished() const override { return note("steps_finished"), 2; }
   [[nodiscard]] DurableMachine* durable_part() override { return note("durable_part"), &hook_values().durable; }
-  [[nodiscard]] const PassedOver* commands_passed_over() const override {
-    return note("commands_passed_over"), &hook_values().passed_over;
-  }
   void use_node_executor(Executor* executor) override {
     if (executor == &hook_values().executor) note("use_node_executor");
   }
@@ -132,14 +125,10 @@ inline const std::map<std::string, bool (*)(StateMachine&)>& hook_calls() {
          return answered;
        }},
       {"use_format_level", [](StateMachine& machine) { return machine.use_format_level(3), true; }},
-      {"omit_kept_replies", [](StateMachine& machine) { return machine.omit_kept_replies(), true; }},
-      {"session_terms", [](StateMachine& machine) { return machine.session_terms() == "terms"; }},
       {"state_is_in_memory", [](StateMachine& machine) { return machine.state_is_in_memory(); }},
       {"takes_timer_batches", [](StateMachine& machine) { return machine.takes_timer_batches(); }},
       {"steps_finished", [](StateMachine& machine) { return machine.steps_finished() == 2; }},
       {"durable_part", [](StateMachine& machine) { return machine.durable_part() == &hook_values().durable; }},
-      {"commands_passed_over",
-       [](StateMachine& machine) { return machine.commands_passed_over() == &hook_values().passed_over; }},
       {"use_node_executor",
        [](StateMachine& machine) { return machine.use_node_executor(&hook_values().executor), true; }},
       {"use_history", [](StateMachine& machine) { return machine.use_history(9), true; }},

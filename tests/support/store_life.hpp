@@ -10,8 +10,8 @@
 #include <gtest/gtest.h>
 
 #include "keel/conformance/log_store.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/storage/database_store.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "snapshot_bytes.hpp"
 #include "test_executor.hpp"
 

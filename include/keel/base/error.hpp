@@ -24,7 +24,7 @@ enum class ErrorCode : std::uint8_t {
   // Discarded: the command will never be applied.
   discarded,        // an entry of another term was committed at its index
   session_expired,  // its session was closed, or not used for too long; a Replica and a Client renew theirs
-  // Unknown: the command may still be applied, so retrying may apply it twice. Sessions prevent this (SessionMachine).
+  // Unknown: the command may still be applied, so retrying may apply it twice. Sessions prevent this.
   timed_out,
   leadership_lost,
   storage_failed,

@@ -35,7 +35,7 @@ struct SubmitOptions {
   // The same limit as `timeout`, as a time on this node's clock.
   std::optional<Instant> deadline = {};
   bool forward = true;  // on a follower: forward to the leader; otherwise fail with `not_leader`
-  // Stored with the command and passed to every state machine. With a SessionMachine a command that is submitted again
+  // Stored with the command and passed to every state machine. With Pilot::sessions a command that is submitted again
   // is applied once: `keel/port/session_machine.hpp` says what to set. 0: no session.
   std::uint64_t session = 0;
   // The command's number in its session, made by `session_sequence`.

@@ -47,7 +47,7 @@ class DurableMachine : public StateMachine {
   // Whether `apply_with` stores the timers of Command::timers when it gets no `finish`.
   [[nodiscard]] virtual bool stores_timers_itself() const { return false; }
 
-  std::weak_ptr<SessionTable> session_table_;  // of a SessionMachine that reaches this machine through a wrapper
+  std::weak_ptr<SessionTable> session_table_;  // set if a wrapper is around this machine
   std::shared_ptr<TimerTable> timer_table_;    // of the latest node
 };
 

@@ -5,7 +5,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <string>
 #include <utility>
 
 #include "keel/port/state_machine.hpp"
@@ -29,13 +28,10 @@ class ForwardedHooks : public Base {
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return wrapped_.quick_digest(); }
   void compute_digest(Completion<StateDigest> done) override { wrapped_.compute_digest(std::move(done)); }
   void use_format_level(std::uint32_t level) override { wrapped_.use_format_level(level); }
-  void omit_kept_replies() override { wrapped_.omit_kept_replies(); }
-  [[nodiscard]] std::string session_terms() const override { return wrapped_.session_terms(); }
   [[nodiscard]] bool state_is_in_memory() const override { return wrapped_.state_is_in_memory(); }
   [[nodiscard]] bool takes_timer_batches() const override { return wrapped_.takes_timer_batches(); }
   [[nodiscard]] std::uint64_t steps_finished() const override { return wrapped_.steps_finished(); }
   [[nodiscard]] DurableMachine* durable_part() override { return wrapped_.durable_part(); }
-  [[nodiscard]] const PassedOver* commands_passed_over() const override { return wrapped_.commands_passed_over(); }
   void use_node_executor(Executor* executor) override { wrapped_.use_node_executor(executor); }
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override {
     wrapped_.run_read_query(point, std::move(query), std::move(then));

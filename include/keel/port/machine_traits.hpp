@@ -20,8 +20,7 @@ class RecipeReporter;
 
 // What Keel's own machines declare, wherever they are in a stack of wrappers.
 struct MachineParts {
-  SessionTable* sessions = nullptr;  // that of the outermost SessionMachine
-  bool has_sessions_twice = false;
+  SessionTable* sessions = nullptr;
   const RecipeReporter* recipes = nullptr;
   bool is_range = false;
   DurableMachine* durable = nullptr;   // the outermost machine of that class

@@ -32,7 +32,7 @@ class UndoableMachine : public SimpleMachine {
 // back.
 //
 // Commands that were in the log when the node started are executed when they are committed, and so are all commands
-// inside a SessionMachine. `execute` gets no context. To take a snapshot or a digest, the commands that are not
+// with sessions. `execute` gets no context. To take a snapshot or a digest, the commands that are not
 // committed are taken back and executed again. Snapshots are made with the inner machine's `save` and `load`; if it has
 // no `save`, with its `snapshot` and `restore`.
 class SpeculativeMachine final : public detail::ForwardedHooks<SimpleMachine> {

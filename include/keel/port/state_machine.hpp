@@ -29,7 +29,6 @@ using Context = std::shared_ptr<void>;
 class DurableMachine;
 class Executor;
 class MachineAdmission;
-class PassedOver;
 class TimerTable;
 
 // One committed entry that is not Raft's own: a command, a timer that fires, or an entry of a kind that the application
@@ -216,14 +215,8 @@ class StateMachine {
   // The cluster's format level at the last applied entry. Called before each `compute_digest`, and before each
   // `snapshot`, which must then write only what release 0.6 can load, unless the level is above 4.
   virtual void use_format_level(std::uint32_t level) { (void)level; }
-  // The next `snapshot` leaves out the replies that sessions keep, because those may differ between replicas.
-  virtual void omit_kept_replies() {}
-  // What a leader puts into an entry that opens a session, from format level 2 on.
-  [[nodiscard]] virtual std::string session_terms() const { return {}; }
   // This machine or the one that it wraps, if that is a DurableMachine.
   [[nodiscard]] virtual DurableMachine* durable_part() { return nullptr; }
-  // The commands that a SessionMachine has not applied; null without one.
-  [[nodiscard]] virtual const PassedOver* commands_passed_over() const { return nullptr; }
   // An executor for the machine's own tasks, before the node calls anything else; null when the node has stopped, and
   // the executor must not be used any more. An exception in a task, timer or watch fails the machine like one in
   // `apply`. No task runs after that, or after the stop.

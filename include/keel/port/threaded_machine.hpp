@@ -16,12 +16,11 @@
 namespace keel {
 
 // Runs a state machine on a thread of its own, so that a slow command, snapshot, restore, digest or read query does not
-// stop heartbeats and commits, and causes no election. ReplicaOptions::machine_thread adds this wrapper for you.
-// By hand:
+// stop heartbeats and commits, and causes no election. A Replica has the option `machine_thread` for this. A Host has no such
+// option, because of its thousands of groups only a few should have a thread. Wrap those, or the machine of a Node:
 //
 //   Renderer renderer;  // any StateMachine
 //   ThreadedMachine machine(renderer);
-//   auto replica = Replica::open(options, machine);
 //
 // The inner machine needs no locks: it gets one call at a time, in the node's order, and the queries of `Replica::read`
 // run between two batches on the same thread. Look at its state only there. Commands and queries must not wait for the
@@ -43,9 +42,9 @@ namespace keel {
 // the loop run meanwhile; `Node::stop` waits for it. Then another node may use this object. A Host destroys the group's
 // machine once that call has ended: see HostOptions::max_machine_hang.
 //
-// It may be inside or around a SessionMachine, and around a SpeculativeMachine. Around a SqliteStore or RocksdbStore,
-// which have a thread for their commands, it moves only the queries. It derives from DurableMachine only to pass on a
-// SessionMachine's table to an inner machine that is one.
+// It may be around a SpeculativeMachine. Around a SqliteStore or RocksdbStore, which have a thread for their commands,
+// it moves only the queries. It derives from DurableMachine only to pass on Keel's values to an inner machine that is
+// one.
 class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
  public:
   // Starts the thread; throws std::system_error if there is none. `inner` must outlive this object. A template, so that
@@ -81,7 +80,6 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
   void use_format_level(std::uint32_t level) override;
-  void omit_kept_replies() override;
   [[nodiscard]] std::uint64_t steps_finished() const override;
   void use_node_executor(Executor* executor) override;
   // If the machine has failed before the query's turn, only `then` runs. If the node stops first, neither does.

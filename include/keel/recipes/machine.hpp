@@ -43,8 +43,8 @@ struct RecipeBounds {
 // You can add it to a running cluster: restart every replica with it, and only then use the recipes. From then on, a
 // replica without it stops its state machine, and says why.
 //
-// The inner machine must say that its state is in memory, as a SimpleMachine does, and must not be speculative. A
-// SessionMachine goes around this one. Otherwise the replica does not start. A ThreadedMachine may be on either side.
+// The inner machine must say that its state is in memory, as a SimpleMachine does, and must not be speculative.
+// Otherwise the replica does not start. A ThreadedMachine may be on either side.
 class RecipeMachine final : public ForwardingMachine {
  public:
   using Answerer = std::function<std::string(std::string_view query)>;

@@ -119,7 +119,7 @@ struct ReplicaOptions {
   std::uint32_t min_election_voters = 0;
   // Other limits than the usual ones for the table of sessions. Replicas may differ: the leader's count. A cluster that
   // release 0.6 has run with this option keeps it on every replica until format level 5. It also adds sessions to a
-  // SpeculativeMachine, which then no longer speculates. With a SessionMachine of your own, `open` fails with `invalid`.
+  // SpeculativeMachine, which then no longer speculates.
   std::optional<SessionLimits> sessions = {};
   // Runs the state machine and its queries on a thread of their own, so that slow ones cause no election. The rules of
   // ThreadedMachine apply. Replicas may differ in this.

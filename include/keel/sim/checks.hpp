@@ -144,7 +144,7 @@ class SafetyChecks {
   [[nodiscard]] std::optional<Term> durable_term(NodeId node, Index index) const;
   // Every command that was applied on some node, once each, in log order.
   [[nodiscard]] std::vector<AppliedCommand> applied_commands() const;
-  // From now on `applied_commands` has what the machine inside a SessionMachine has seen: no repetitions, no entries
+  // From now on `applied_commands` has what a machine with sessions has executed: no repetitions, no entries
   // that open or close sessions, and that machine's replies. A random run calls this, because it chooses to use
   // sessions itself.
   void hide_sessions() { hides_sessions_ = true; }

@@ -33,8 +33,7 @@ struct RunOptions {
 
   // Your state machine, and a function that makes commands for it; set both or neither. Every node must give the same
   // replies and, if the machine is Digestible, end with the same digest. Without them clients use a RegisterMachine,
-  // and their history is checked for linearizability. If the machine is a SessionMachine, or a ForwardingMachine around
-  // one, the clients of the profiles `clients` and `operator` use sessions.
+  // and their history is checked for linearizability.
   MachineFactory machine = {};
   std::function<std::string(Random&)> command = {};
 
@@ -63,7 +62,7 @@ struct RunOptions {
   // For keel-sim: makes the stores that keel::sim does not link (StoreKind).
   const Databases* databases = nullptr;
 
-  // Puts a SessionMachine around `machine`, as a Replica does, and lets the clients of every profile
+  // Gives `machine` a table of sessions, as a Replica does, and lets the clients of every profile
   // repeat their commands in sessions. `answer` and the checks still get your own machine.
   bool sessions = false;
   // Makes a query for `answer`. Clients then ask queries, and all nodes must give the same answers in the end. A profile

@@ -159,7 +159,7 @@ enum class StoreKind : std::uint8_t {
 };
 [[nodiscard]] std::string_view to_string(StoreKind kind);
 
-// Where a ThreadedMachine is: directly around the store, or around all other parts.
+// Where a ThreadedMachine is: directly around the store, or around its wrapper too.
 enum class ThreadPlace : std::uint8_t { none, inside, outside };
 [[nodiscard]] std::string_view to_string(ThreadPlace place);
 
@@ -168,7 +168,7 @@ enum class ThreadPlace : std::uint8_t { none, inside, outside };
 struct PlannedMachine {
   StoreKind store = StoreKind::memory;
   ThreadPlace thread = ThreadPlace::none;
-  bool wrapper = false;  // a ForwardingMachine around the store and its sessions
+  bool wrapper = false;  // a ForwardingMachine around the store
   bool timers = false;   // some commands set and cancel timers
 };
 

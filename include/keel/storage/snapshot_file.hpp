@@ -48,7 +48,7 @@ class SnapshotFile {
   [[nodiscard]] const SnapshotInfo& info() const;
   // The node that the snapshot was taken on.
   [[nodiscard]] const LogIdentity& from() const;
-  // The state from its beginning; it checks every byte before it returns it. Errors: `corrupt`, with file and place;
+  // The state from its beginning, with Keel's tables of timers and sessions. It checks every byte before it returns it. Errors: `corrupt`, with file and place;
   // `io`. The source may outlive this object. `progress` gets the number of bytes read so far.
   [[nodiscard]] std::unique_ptr<SnapshotSource> source(std::function<void(std::uint64_t)> progress = {}) const;
 

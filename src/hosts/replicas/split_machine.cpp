@@ -15,7 +15,7 @@
 #include "keel/port/forwarding_machine.hpp"
 #include "node/state/call_machine.hpp"
 #include "runtime/machine/machine_admission.hpp"
-#include "runtime/machine/machine_layers.hpp"
+#include "runtime/machine/machine_driver.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack_survey.hpp"
 #include "runtime/machine/timer_table.hpp"
@@ -47,19 +47,18 @@ MachineTraits traits_in_group(StateMachine& own) {
 }  // namespace
 
 struct SplitMachine::Stack {
-  Stack(std::unique_ptr<StateMachine> machine, bool takes_sessions, const std::optional<SessionLimits>& limits,
-        Executor& executor, const EventLog& log, GroupId group)
+  Stack(std::unique_ptr<StateMachine> machine, const std::optional<SessionLimits>& limits, Executor& executor,
+        const EventLog& log, GroupId group)
       : own(std::move(machine)),
-        layers(*own, {.takes_sessions = takes_sessions,
-                      .sessions = limits,
-                      .for_splits = [&](StateMachine& inside) -> StateMachine& {
-                        return checkpoints.emplace(runner.emplace(inside, executor, log, group));
-                      }}) {}
+        driver(*own,
+               {.default_sessions = true, .sessions = limits, .for_splits = [&](StateMachine& inside) -> StateMachine& {
+                  return checkpoints.emplace(runner.emplace(inside, executor, log, group));
+                }}) {}
 
   std::unique_ptr<StateMachine> own;
   std::optional<MachineRunner> runner;
   std::optional<CheckpointMachine> checkpoints;
-  MachineLayers layers;
+  MachineDriver driver;
 };
 
 struct SplitMachine::Batch {
@@ -97,8 +96,7 @@ std::unique_ptr<SplitMachine> SplitMachine::make(std::unique_ptr<StateMachine> o
                                                  GroupId group, SplitListener& split_listener, Executor& executor,
                                                  const EventLog& log) {
   const MachineTraits traits = traits_in_group(*own);
-  const bool takes_sessions = describe_machine(*own, traits).takes_sessions;
-  auto stack = std::make_unique<Stack>(std::move(own), takes_sessions, options.sessions, executor, log, group);
+  auto stack = std::make_unique<Stack>(std::move(own), options.sessions, executor, log, group);
   if (traits.flushable == nullptr) stack->runner->check_at_start();  // flushes bound a log without snapshots
   stack->runner->start(
       [&options] { return MachineRunner::Timeouts{options.heartbeat_interval, options.election_timeout}; });
@@ -107,7 +105,7 @@ std::unique_ptr<SplitMachine> SplitMachine::make(std::unique_ptr<StateMachine> o
 
 SplitMachine::SplitMachine(std::unique_ptr<Stack> stack, const MachineTraits& traits, const HostOptions& options,
                            GroupId group, SplitListener& split_listener)
-    : ForwardingMachine(stack->layers.outermost()),
+    : ForwardingMachine(stack->driver.outermost()),
       stack_(std::move(stack)),
       range_(traits.parts.is_range ? static_cast<RangeMachine*>(stack_->own.get()) : nullptr),
       flushable_(traits.flushable),
@@ -250,7 +248,8 @@ void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin&
   });
   if (state) {
     stack_->checkpoints->set_next_snapshot(std::move(*state));
-    inner().omit_kept_replies();  // all replicas must offer the same state
+    if (SessionTable* const sessions = inner().machine_traits().parts.sessions)
+      sessions->omit_cache_once();  // all replicas must offer the same state
     state = with_split_head(Index(), inner().snapshot().value());
   } else {
     attempt.result = std::unexpected(state.error());

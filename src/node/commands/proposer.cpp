@@ -8,7 +8,7 @@
 #include "core/wire/arena.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
-#include "node/state/call_machine.hpp"
+#include "runtime/machine/session_table.hpp"
 
 namespace keel {
 
@@ -24,16 +24,9 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
   if (auto refused = gate.check_command(kind)) return std::unexpected(std::move(*refused));
   if (is_for_machine(kind) && is_far_ahead_of_machine())
     return fail(ErrorCode::overloaded, "the leader's state machine is far behind its log; try again later");
-  if (stack.has_sessions_twice && (kind == EntryKind::session || envelope.session != 0))
-    KEEL_TRY(check_use(stack, MachineUse::session));
   KEEL_TRY(check_order(envelope, kind, payload.bytes()));
-  if (kind == EntryKind::session && envelope.session == 0 && has_level_two(raft)) {
-    const auto terms = call_machine<std::string>([this] { return machine.session_terms(); });
-    if (terms && !terms->empty()) {
-      const std::string both = std::string(as_text(payload.bytes())) + *terms;
-      payload = wire::copy_command(as_bytes(both));
-    }
-  }
+  if (kind == EntryKind::session && envelope.session == 0 && stack.sessions != nullptr && has_level_two(raft))
+    payload = wire::copy_command(as_bytes(std::string(as_text(payload.bytes())) + stack.sessions->terms()));
   Result<HoldTable> table;
   if (kind == EntryKind::hold) {
     table = holds.table_after(payload.bytes());

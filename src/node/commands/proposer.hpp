@@ -87,7 +87,6 @@ class HeldCommands {
 
 struct ProposerNeeds {
   Runtime& node;
-  const StateMachine& machine;
   LogClock& clock;
   const Founding& founding;
   Holds& holds;

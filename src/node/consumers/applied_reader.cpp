@@ -8,6 +8,7 @@
 #include "core/base/timeout.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/envelope.hpp"
+#include "runtime/machine/session_table.hpp"
 
 namespace keel {
 namespace {
@@ -95,7 +96,9 @@ Index AppliedReader::last_readable() const {
 }
 
 Executed AppliedReader::executed() const {
-  return {machine.commands_passed_over(), &machine.timers_passed_over(), raft.configurations().current()->skipped};
+  const SessionTable* const sessions = machine.stack().sessions;
+  return {sessions == nullptr ? nullptr : &sessions->passed_over(), &machine.timers_passed_over(),
+          raft.configurations().current()->skipped};
 }
 
 bool AppliedReader::is_removed() const {

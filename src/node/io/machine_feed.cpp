@@ -176,11 +176,9 @@ void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* r
   results.applied(entry, &origin, &none);
 }
 
-// Missing sessions cause only a warning: a program may have sessions of its own, or a wrapper that hides its
-// SessionMachine.
+// Missing sessions cause only a warning: a program may have sessions of its own.
 void MachineFeed::warn_of_missing_sessions() {
-  if (std::exchange(has_checked_sessions_, true)) return;
-  if (call_machine<bool>([this] { return has_sessions(machine); }).value_or(true)) return;
+  if (std::exchange(has_checked_sessions_, true) || machine.stack().has_sessions) return;
   node.record(
       OptionsWarning{"the leader has opened a session, and this node's state machine has taken that entry for a "
                      "command: run the same kind of machine on every replica, and rebuild this one "

@@ -3,6 +3,7 @@
 #include "core/wire/checksum.hpp"
 #include "node/state/once.hpp"
 #include "runtime/machine/catching.hpp"
+#include "runtime/machine/session_table.hpp"
 
 namespace keel {
 namespace {
@@ -49,7 +50,7 @@ void MachineDigester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t
   job->is_asking = false;
   if (job_ != job || !job->has_none) return;  // the machine may stop the node from inside any call
   if (!may_snapshot) return finish(MachineReport::no_digest, 0);
-  machine_.omit_kept_replies();
+  if (sessions_ != nullptr) sessions_->omit_cache_once();
   auto source = machine_.snapshot();
   if (job_ != job) return;
   if (!source) return finish(MachineReport::no_digest, 0);

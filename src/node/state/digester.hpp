@@ -21,8 +21,9 @@ class MachineDigester {
     Duration blocking{};  // the time spent in `begin`, during which the node did nothing else
   };
   // `done` gets each result, perhaps inside `begin`. A machine that fails or throws gives `no_digest`.
-  MachineDigester(StateMachine& machine, Executor& executor, std::function<void(const DigestAt&)> done)
-      : machine_(machine), executor_(executor), done_(std::move(done)) {}
+  MachineDigester(StateMachine& machine, SessionTable* sessions, Executor& executor,
+                  std::function<void(const DigestAt&)> done)
+      : machine_(machine), sessions_(sessions), executor_(executor), done_(std::move(done)) {}
 
   // Digests the state as it is now, between two batches. `may_snapshot`: no other snapshot of the machine exists.
   void begin(Index index, std::uint32_t format_level, bool may_snapshot);
@@ -44,6 +45,7 @@ class MachineDigester {
   void finish(std::uint32_t method, std::uint64_t value);
 
   StateMachine& machine_;
+  SessionTable* const sessions_;  // null without sessions
   Executor& executor_;
   std::function<void(const DigestAt&)> done_;
   std::shared_ptr<Job> job_;  // completions hold it weakly

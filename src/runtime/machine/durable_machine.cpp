@@ -2,6 +2,7 @@
 
 #include "core/base/try.hpp"
 #include "runtime/machine/session_table.hpp"
+#include "runtime/machine/stack.hpp"
 #include "runtime/machine/timer_table.hpp"
 
 namespace keel {
@@ -13,8 +14,13 @@ void DurableMachine::apply(std::span<Command> commands, Index up_to, Completion<
 
 void DurableMachine::apply_and_store(std::span<Command> commands, Index up_to, Finish finish,
                                      Completion<Replies> done) {
-  if (auto sessions = session_table_.lock())
-    finish = [sessions = std::move(sessions), up_to](Replies&) { return sessions->take_changes(up_to); };
+  if (auto sessions = session_table_.lock()) {
+    if (!sessions->can_be_stored_at(up_to)) return done(std::unexpected(wrapped_store_error()));
+    finish = [sessions = std::move(sessions), commands, up_to](Replies& replies) {
+      sessions->keep_from_store(commands, replies);
+      return sessions->take_changes(up_to);
+    };
+  }
   if (timer_table_ == nullptr) return apply_with(commands, up_to, std::move(finish), std::move(done));
   timer_table_->will_be_stored();
   const std::uint32_t level = commands.empty() ? 0 : commands.back().format_level;

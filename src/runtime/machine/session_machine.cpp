@@ -1,10 +1,11 @@
 // Passes batches on to the inner machine, without the commands that the table of sessions can answer, and puts the
 // table in front of the inner machine's snapshots.
-#include "keel/port/session_machine.hpp"
+#include "runtime/machine/session_machine.hpp"
 
 #include <algorithm>
 #include <exception>
 #include <optional>
+#include <ranges>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -108,25 +109,18 @@ Result<std::uint64_t> size_of_sessions(ByteView beginning) {
   return head ? head_size + head->size : 0;
 }
 
-// No function of `inner` is called yet, because a machine that it wraps may be constructed later.
-SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
-    : ForwardingMachine(inner), table_(std::make_shared<SessionTable>(limits)) {}
-
-SessionMachine::~SessionMachine() = default;
-
-void SessionMachine::add_by_default() {
-  is_default_ = true;
-  table_->stop_assuming_use();
+SessionMachine::SessionMachine(StateMachine& inner, const std::optional<SessionLimits>& limits)
+    : ForwardingMachine(inner), table_(std::make_shared<SessionTable>(limits.value_or(SessionLimits()))) {
+  if (!limits) table_->stop_assuming_use();
 }
 
 MachineTraits SessionMachine::machine_traits() {
   MachineTraits traits = ForwardingMachine::machine_traits();
-  traits.parts.has_sessions_twice = std::exchange(traits.parts.sessions, table_.get()) != nullptr;
+  traits.parts.sessions = table_.get();
   return traits;
 }
 
-// A wrapper calls the DurableMachine itself, which then asks the table for its values. Release 0.6 has refused that, so
-// such a machine has no table yet.
+// A wrapper calls the DurableMachine itself, which then asks the table for its values.
 void SessionMachine::find_store() {
   if (storing_ != Storing::unknown) return;
   const MachineTraits inside = inner().machine_traits();
@@ -137,20 +131,15 @@ void SessionMachine::find_store() {
     storing_ = durable_ == nullptr ? Storing::never : Storing::through_wrapper;
   }
   if (storing_ != Storing::never) table_->note_changes();
-  if (storing_ != Storing::through_wrapper) return;
-  durable_->session_table_ = table_;
-  table_->stop_assuming_use();
+  if (storing_ == Storing::through_wrapper) durable_->session_table_ = table_;
 }
 
 Index SessionMachine::applied() {
-  StackSurvey::report({.sessions = table_.get()});
   find_store();
   MachineTraits inside = inner().machine_traits();
   const StackSurvey survey(inside);
   passed_ = inner().applied();
-  StackSurvey::report({.has_sessions_twice = inside.parts.sessions != nullptr});
-  const auto fits = check_use(describe_machine(inner(), inside),
-                              is_default_ ? MachineUse::inside_default_sessions : MachineUse::inside_sessions);
+  const auto fits = check_use(describe_machine(inner(), inside), MachineUse::inside_sessions);
   if (!fits) throw std::logic_error(fits.error().message);
   if (passed_ == Index(0)) return passed_;
   if (durable_ == nullptr && table_->is_in_use()) throw std::logic_error(lost_sessions_error().message);
@@ -172,11 +161,6 @@ void SessionMachine::apply(std::span<Command> commands, Index up_to, Completion<
     table_->pass_by(commands);
     return inner().apply(commands, up_to, std::move(done));
   }
-  const auto needs_replies_at_once = [](const Command& each) {
-    return each.kind == EntryKind::session && each.format_level < format_with_cached_replies;
-  };
-  if (storing_ == Storing::through_wrapper && std::ranges::any_of(commands, needs_replies_at_once))
-    return done(std::unexpected(wrapped_store_error()));
   commands_ = commands;
   up_to_ = up_to;
   done_ = std::move(done);
@@ -222,11 +206,11 @@ void SessionMachine::collect() {
 
 void SessionMachine::apply_collected() {
   passed_ = next_ == commands_.size() ? up_to_ : commands_[next_ - 1].index;
-  const auto taken = [this](Result<Replies> replies) { take(std::move(replies)); };
+  const auto taken = [this, self = weak_from_this().lock()](Result<Replies> replies) { take(std::move(replies)); };
   has_kept_ = false;
   try {
     if (storing_ != Storing::directly) return inner().apply(collected_, passed_, taken);
-    const auto finish = [this](Replies& replies) {
+    const auto finish = [this, self = weak_from_this().lock()](Replies& replies) {
       return keep(replies) ? table_->take_changes(passed_) : DurableMachine::Values();
     };
     durable_->apply_and_store(collected_, passed_, finish, taken);
@@ -245,6 +229,12 @@ bool SessionMachine::keep(Replies& replies) {
 
 void SessionMachine::take(Result<Replies> replies) {
   if (!done_) return;  // the batch has already failed
+  if (is_stopped_) replies = fail(ErrorCode::stopping, "the node has stopped");
+  if (replies && storing_ == Storing::through_wrapper) {
+    const auto differs = [this](const auto& each) { return table_->differs_from_store(get<0>(each), get<1>(each)); };
+    if (std::ranges::any_of(std::views::zip(collected_, *replies), differs))
+      replies = std::unexpected(wrapped_store_error());
+  }
   if (replies && (has_kept_ ? replies->size() != collected_.size() : !keep(*replies))) {
     replies = fail(ErrorCode::failed, "the state machine returned " + std::to_string(replies->size()) + " replies to " +
                                           std::to_string(collected_.size()) + " commands");
@@ -257,7 +247,7 @@ void SessionMachine::take(Result<Replies> replies) {
 }
 
 Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {
-  const bool with_cache = !std::exchange(omits_replies_, false);
+  const bool with_cache = table_->begin_save();
   if (table_->is_ahead_of(passed_))
     return fail(ErrorCode::overloaded, "the state machine has yet to apply the commands that a crash has interrupted");
   KEEL_ASSIGN(auto state, inner().snapshot());
@@ -283,13 +273,16 @@ void SessionMachine::use_format_level(std::uint32_t level) {
   inner().use_format_level(level);
 }
 
-std::string SessionMachine::session_terms() const { return table_->terms(); }
-
-const PassedOver* SessionMachine::commands_passed_over() const { return &table_->passed_over(); }
+void SessionMachine::use_node_executor(Executor* executor) {
+  is_stopped_ = executor == nullptr;
+  inner().use_node_executor(executor);
+}
 
 void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   find_store();
-  read_table(std::move(source), [this, index, done = std::move(done)](Result<SavedState> saved) mutable {
+  read_table(std::move(source), [this, self = weak_from_this().lock(), index,
+                                 done = std::move(done)](Result<SavedState> saved) mutable {
+    if (is_stopped_) return;
     if (!saved) return done(std::unexpected(std::move(saved).error()));
     table_->load_none();
     if (auto loaded = saved->table ? table_->load(saved->table->bytes, saved->table->format) : Result<void>(); !loaded)

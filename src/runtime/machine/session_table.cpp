@@ -2,6 +2,7 @@
 #include "runtime/machine/session_table.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "core/base/assert.hpp"
@@ -202,9 +203,31 @@ void SessionTable::keep(const Command& command, Reply& reply) {
   KEEL_ASSERT(outstanding_ > 0, "each reply belongs to a command that `answer` has let through");
   --outstanding_;
   reply.push_back(static_cast<char>(Verdict::applied));
+  remember(command, reply);
+}
+
+void SessionTable::keep_from_store(std::span<const Command> commands, const Replies& replies) {
+  if (caches_replies()) return;
+  for (const auto& [command, reply] : std::views::zip(commands, replies)) {
+    if (command.envelope.session != 0 && command.index > foreign_until_)
+      remember(command, reply_of(Verdict::applied, reply));
+  }
+}
+
+bool SessionTable::differs_from_store(const Command& command, std::string_view reply) {
+  if (caches_replies() || command.envelope.session == 0 || command.index <= foreign_until_) return false;
+  const auto session = find(command.envelope.session);
+  const std::uint64_t number = SessionSequence(command.envelope.sequence).number();
+  if (session == sessions_.end() || number < session->numbers.floor()) return false;
+  const Reply* const kept = session->replies.find(number);
+  return kept == nullptr || std::string_view(*kept).substr(0, kept->size() - 1) != reply;
+}
+
+void SessionTable::remember(const Command& command, const Reply& reply) {
   const auto session = find(command.envelope.session);
   const std::uint64_t number = SessionSequence(command.envelope.sequence).number();
   if (session == sessions_.end() || number < session->numbers.floor()) return;  // nobody can ask for it again
+  if (!caches_replies() && session->replies.find(number) != nullptr) return;    // from the store
   change_replies(*session, [&](KeptReplies& replies) { replies.add(number, reply); });
   shrink_cache();
 }

@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "keel/port/durable_machine.hpp"
 #include "keel/port/session_machine.hpp"
 #include "runtime/machine/kept_replies.hpp"
 #include "runtime/machine/passed_over.hpp"
@@ -63,10 +64,19 @@ class SessionTable {
   void pass_by(std::span<const Command> commands);
   // Keeps the state machine's reply, and changes it to what the caller gets.
   void keep(const Command& command, Reply& reply);
+  // For a store behind a wrapper, before its commit. Replies that are replicated state must be in that transaction, so
+  // they are kept as the store gives them. `keep` still follows.
+  void keep_from_store(std::span<const Command> commands, const Replies& replies);
+  // Whether the wrapper has given this reply in place of the store's, which a repetition would get.
+  [[nodiscard]] bool differs_from_store(const Command& command, std::string_view reply);
+  // A table whose replies are replicated state cannot be stored ahead of the state.
+  [[nodiscard]] bool can_be_stored_at(Index up_to) const {
+    return caches_replies() || !is_in_use() || up_to >= answered_until_;
+  }
 
   // This replica's own limits, as an entry that opens a session carries them.
   [[nodiscard]] std::string terms() const;
-  // Whether the payload of an entry that opens a session carries the `terms` of a leader's SessionMachine.
+  // Whether the payload of an entry that opens a session carries a leader's `terms`.
   [[nodiscard]] static bool has_terms(ByteView payload);
   [[nodiscard]] std::uint64_t digest() const;
   // The commands of sessions that were answered here, and that the state machine did not get.
@@ -79,6 +89,10 @@ class SessionTable {
   // How a table is saved. The numbers are stored.
   enum class Format : std::uint8_t { replicated_replies = 1, cached_replies = 2 };
   [[nodiscard]] Format format() const { return format_; }
+  // The next snapshot leaves out the cache of replies, which may differ between replicas.
+  void omit_cache_once() { omits_cache_ = true; }
+  // Returns whether this snapshot has the cache.
+  [[nodiscard]] bool begin_save() { return !omits_cache_.exchange(false); }
   // Without `with_cache`, all replicas save the same bytes.
   void save(ByteWriter& out, bool with_cache = true) const;
   Result<void> load(ByteView bytes, Format format);
@@ -119,6 +133,7 @@ class SessionTable {
   void adopt(ByteView payload);
   Reply open(const Command& command);
   std::optional<Reply> answer_in(Session& session, SessionSequence sequence);
+  void remember(const Command& command, const Reply& reply);
   template <class Change>
   void change_replies(Session& session, Change change);
   void drop(Sessions::iterator session);
@@ -139,6 +154,7 @@ class SessionTable {
 
   const SessionLimits own_limits_;  // this replica's option
   SessionLimits limits_;            // the limits in force
+  std::atomic<bool> omits_cache_ = false;
   std::atomic<Use> use_ = Use::assumed;
   Format format_ = Format::replicated_replies;
   Sessions sessions_;  // least recently used first

@@ -14,9 +14,8 @@ DurableMachine* as_durable(StateMachine& machine, const MachineTraits& traits) {
 
 MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits) {
   DurableMachine* const durable = machine.durable_part();  // a wrapper may pass this on, but not the traits
-  MachineStack is{.has_sessions = traits.parts.sessions != nullptr || has_sessions(machine),
+  MachineStack is{.has_sessions = traits.parts.sessions != nullptr,
                   .sessions = traits.parts.sessions,
-                  .has_sessions_twice = traits.parts.has_sessions_twice,
                   .has_recipes = traits.parts.recipes != nullptr,
                   .recipes = traits.parts.recipes,
                   .needs_order = traits.needs_order,
@@ -53,11 +52,8 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
     const char* message;
   };
   const bool is_group = use == group || use == group_with_sessions;
-  const bool is_inside_sessions = use == inside_sessions || use == inside_default_sessions;
   const bool is_plain = machine.is_in_memory && !machine.is_speculative;
   const Refusal refusals[] = {
-      {use == replica_with_sessions && machine.has_sessions, ErrorCode::invalid,
-       "`ReplicaOptions::sessions` is set, and the state machine has a SessionMachine already: leave out one of them"},
       {use == exactly_once && !machine.has_sessions && machine.is_speculative, ErrorCode::invalid,
        "a SpeculativeMachine executes a command before Keel knows whether it is a repetition: set `exactly_once` to "
        "false"},
@@ -65,22 +61,13 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
        "Keel cannot apply each command exactly once, because it does not know where this state machine keeps its "
        "state: let `state_is_in_memory` return true, or derive the machine from DurableMachine and each wrapper from "
        "ForwardingMachine, or set `exactly_once` to false"},
-      {use == inside_default_sessions && machine.has_sessions, ErrorCode::invalid,
-       "a wrapper hides a SessionMachine: derive the wrapper from ForwardingMachine, or leave the SessionMachine out, "
-       "because Keel adds one"},
       {use == query_threads && (machine.has_database || machine.is_speculative || machine.has_threads),
        ErrorCode::invalid,
        "`ReplicaOptions::query_threads` does not work with a database store, a SpeculativeMachine or a ThreadedMachine "
        "of your own: leave it out"},
-      // The inner table would drop the commands of the outer one's sessions, which would then be acknowledged. The
-      // start is not refused, because stored snapshots may have both tables.
-      {(use == session || use == exactly_once) && machine.has_sessions_twice, ErrorCode::unsupported,
-       "sessions do not work, because the state machine has two SessionMachines, or one and the option `sessions`"},
-      {is_inside_sessions && machine.has_database && !machine.has_durable_part, ErrorCode::invalid,
+      {use == inside_sessions && machine.has_database && !machine.has_durable_part, ErrorCode::invalid,
        "a wrapper hides the database store, so the table of sessions would not be stored: derive the wrapper from "
        "ForwardingMachine"},
-      {use == inside_recipes && machine.has_sessions, ErrorCode::invalid,
-       "a SessionMachine is inside the RecipeMachine: put it around the RecipeMachine"},
       {use == inside_recipes && !is_plain, ErrorCode::invalid,
        "the recipes run only beside a state machine whose state is in memory, and which is not speculative: use a "
        "SimpleMachine, or give the recipes a cluster of their own"},
@@ -95,8 +82,8 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
        "a state machine on disk cannot be split: only ranges and machines in memory can"},
       {use == split && !machine.is_splittable, ErrorCode::unsupported,
        "the group's state machine cannot be split: derive it from keel::Splittable too"},
-      {use == split && (!is_plain || machine.has_sessions), ErrorCode::unsupported,
-       "only a state machine in memory can be split, without speculation or a SessionMachine of its own"},
+      {use == split && !is_plain, ErrorCode::unsupported,
+       "only a state machine in memory can be split, without speculation"},
   };
   for (const Refusal& refusal : refusals) {
     if (refusal.applies) return fail(refusal.code, refusal.message);
@@ -119,7 +106,8 @@ Error no_sessions_error() {
 Error missing_sessions_error() {
   return {ErrorCode::invalid,
           "this replica's state was built with sessions, and its state machine has none, so repeated commands would be "
-          "applied twice: run the same kind of machine on every replica, with `sessions` if it is speculative"};
+          "applied twice: run the same kind of machine on every replica, with `sessions` if it is speculative or on a "
+          "Node"};
 }
 
 Error lost_sessions_error() {
@@ -130,8 +118,8 @@ Error lost_sessions_error() {
 
 Error wrapped_store_error() {
   return {ErrorCode::invalid,
-          "a wrapper is between the SessionMachine and the DurableMachine, and the log has sessions from below format "
-          "level 5: put a SessionMachine directly around the store, and the wrapper around the SessionMachine"};
+          "a wrapper divides the batches of a DurableMachine or changes its replies, and the sessions are from below "
+          "format level 5: let it pass on both unchanged"};
 }
 
 Error missing_timers_error() {

@@ -8,8 +8,10 @@
 
 namespace keel {
 
-// Whether the machine is a SessionMachine, or wraps one.
-[[nodiscard]] inline bool has_sessions(const StateMachine& machine) { return !machine.session_terms().empty(); }
+// Whether a MachineDriver has given this machine a table of sessions.
+[[nodiscard]] inline bool has_sessions(StateMachine& machine) {
+  return machine.machine_traits().parts.sessions != nullptr;
+}
 
 // The machine itself if it is a DurableMachine; otherwise null, also for a wrapper around one.
 [[nodiscard]] DurableMachine* as_durable(StateMachine& machine, const MachineTraits& traits);
@@ -17,8 +19,7 @@ namespace keel {
 // A machine's traits, and the answers of its other constant functions.
 struct MachineStack {
   bool has_sessions = false;
-  SessionTable* sessions = nullptr;  // also null if a wrapper hides the table
-  bool has_sessions_twice = false;
+  SessionTable* sessions = nullptr;
   bool has_recipes = false;
   const detail::RecipeReporter* recipes = nullptr;
   bool needs_order = false;
@@ -36,8 +37,8 @@ struct MachineStack {
   bool has_threads = false;
 
   // These follow from the above.
-  bool lacks_sessions = false;  // not set if a wrapper may hide them, or the program may have sessions of its own
-  bool takes_sessions = false;  // Keel puts a SessionMachine around it, whatever the options are
+  bool lacks_sessions = false;  // not set if the program may have sessions of its own
+  bool takes_sessions = false;  // a Replica or Host gives it a table, whatever the options are
   bool offers_timers = false;
   bool may_be_on_disk = false;
   bool records_results = false;
@@ -46,12 +47,9 @@ struct MachineStack {
 [[nodiscard]] MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits);
 
 enum class MachineUse : std::uint8_t {
-  replica_with_sessions,  // ReplicaOptions::sessions
-  exactly_once,           // without that option
+  exactly_once,  // without the option `sessions`
   query_threads,
-  inside_sessions,  // a SessionMachine that the program has asked for
-  inside_default_sessions,
-  session,  // that a caller opens or uses
+  inside_sessions,
   inside_recipes,
   group,
   group_with_sessions,

@@ -18,8 +18,6 @@ StackSurvey::~StackSurvey() { innermost_survey = outer_; }
 void StackSurvey::report(const detail::MachineParts& part) {
   for (const StackSurvey* survey = innermost_survey; survey != nullptr; survey = survey->outer_) {
     detail::MachineParts& found = survey->found_;
-    if (found.sessions == nullptr) found.sessions = part.sessions;
-    found.has_sessions_twice = found.has_sessions_twice || part.has_sessions_twice;
     if (part.recipes != nullptr) found.recipes = part.recipes;
     if (part.database != nullptr) found.database = part.database;
     for (const auto& worker : part.workers) {

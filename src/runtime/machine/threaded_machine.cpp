@@ -175,7 +175,6 @@ class ThreadedMachine::Impl {
       inner_.apply(batch->commands(), up_to, std::move(keeping));
     };
     std::optional<ReadPoint> last;
-    if (!commands.empty()) known_.format_level = commands.back().format_level;
     if (!commands.empty()) last = ReadPoint{commands.back().index, commands.back().time()};
     const auto note = [this, up_to, last](const Result<Replies>& replies) {
       if (!replies) work_.failure = replies.error();
@@ -232,12 +231,6 @@ class ThreadedMachine::Impl {
       announced_bytes_ -= copy->bytes();
       tell_now([&] { inner_.appended(copy->commands(), range); });
     });
-  }
-
-  // A table of sessions inside may leave the digest at a new level.
-  void use_format_level(std::uint32_t level) {
-    if (std::exchange(known_.format_level, level) != level && has_sessions(inner_)) known_.quick_digest.reset();
-    tell([this, level] { inner_.use_format_level(level); });
   }
 
   // Forwards a call that returns nothing to the inner machine.
@@ -311,7 +304,6 @@ class ThreadedMachine::Impl {
   struct Known {
     std::optional<StateDigest> quick_digest;  // of the current state
     std::uint64_t changes = 0;                // batches and restores that were begun
-    std::uint32_t format_level = 0;           // the last that the inner machine was told
     bool has_snapshots = true;
     bool has_digest = true;
     bool must_probe = false;
@@ -568,10 +560,8 @@ std::optional<StateDigest> ThreadedMachine::quick_digest() const { return impl_-
 
 void ThreadedMachine::compute_digest(Completion<StateDigest> done) { impl_->compute_digest(std::move(done)); }
 
-void ThreadedMachine::use_format_level(std::uint32_t level) { impl_->use_format_level(level); }
-
-void ThreadedMachine::omit_kept_replies() {
-  impl_->tell([&machine = inner()] { machine.omit_kept_replies(); });
+void ThreadedMachine::use_format_level(std::uint32_t level) {
+  impl_->tell([&machine = inner(), level] { machine.use_format_level(level); });
 }
 
 void ThreadedMachine::use_history(std::uint64_t number) {

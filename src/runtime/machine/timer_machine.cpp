@@ -107,8 +107,8 @@ bool TimerMachine::fires(Command& entry) {
 // sessions would differ from that of a replica with other batches.
 std::span<Command> TimerMachine::take_part() {
   const bool takes_batches = table_->was_claimed_from() && inner().takes_timer_batches();
-  const bool minds_blocks = takes_batches && !left_.empty() &&
-                            left_.front().format_level < format_with_cached_replies && has_sessions(inner());
+  const bool minds_blocks =
+      takes_batches && !left_.empty() && left_.front().format_level < format_with_cached_replies && stack_.has_sessions;
   std::optional<std::uint64_t> begun_block;
   std::size_t size = 0;
   for (; size < left_.size(); ++size) {

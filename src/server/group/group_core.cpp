@@ -32,7 +32,7 @@ GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
 Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
   has_gate_ = options.gate != nullptr;
   closing_snapshot_time_ = options.closing_snapshot_time;
-  const StateMachine& machine = parts.machine;
+  StateMachine& machine = parts.machine;
   Disk& disk = parts.disk;
   Result<void> started = start_node(options, settings, std::move(parts));
   if (started && options.join_through.empty() && !node_->status().is_joining)

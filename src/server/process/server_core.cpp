@@ -37,10 +37,10 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   const bool is_catalogue = parts_.group != GroupId();  // whose requests may be repeated
   if (is_catalogue) options.exactly_once = false;
   KEEL_ASSIGN(auto wanted, layers_for(options, machine));
-  if (is_catalogue) wanted.takes_sessions = false;
+  if (is_catalogue) wanted.default_sessions = false;
   options.machine_thread = wanted.thread;
-  layers_.emplace(machine, wanted);
-  group_.calls().run_queries_on(machine_.emplace(layers_->outermost(), executor_, announcer_.log()));
+  driver_.emplace(machine, wanted);
+  group_.calls().run_queries_on(machine_.emplace(driver_->outermost(), executor_, announcer_.log()));
   machine_->check_at_start();
   KEEL_TRY(start_group(options, settings));
   warn_of_unrecorded_address(options);
@@ -207,7 +207,7 @@ Result<void> ServerCore::open_ports(const ReplicaOptions& options, StateMachine&
   KEEL_ASSIGN(admin_,
               Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_, *editor_,
                                           *address_check_, clients_.get(), parts_.groups,
-                                          options.machine_thread ? &layers_->outermost() : nullptr, seeker_.get()}));
+                                          options.machine_thread ? &driver_->outermost() : nullptr, seeker_.get()}));
   return {};
 }
 
@@ -259,7 +259,7 @@ void ServerCore::stop() {
     if (disk_) disk_->stop();  // the directory can be opened again at once
     if (parts_.stopped) parts_.stopped();
   }
-  if (layers_) layers_->end_tasks();
+  if (driver_) driver_->end_tasks();
   if (closing_.empty()) return;
   leader_work_.when_ended([closing = std::exchange(closing_, {})]() mutable {
     for (Completion<void>& done : closing)

@@ -8,7 +8,7 @@
 
 #include "client/consumer_core.hpp"
 #include "client/node_source.hpp"
-#include "runtime/machine/machine_layers.hpp"
+#include "runtime/machine/machine_driver.hpp"
 #include "runtime/port/scoped_timer.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "server/access/access_editor.hpp"
@@ -117,8 +117,8 @@ class ServerCore {
   std::unique_ptr<EventRecord> events_;  // for the admin port, from the very start
   std::optional<SharedTimeout> shared_timeout_;
   std::optional<RefusedLeader> refused_leader_;
-  std::optional<MachineLayers> layers_;   // around the user's machine
-  std::optional<MachineRunner> machine_;  // around `layers_`
+  std::optional<MachineDriver> driver_;   // around the user's machine
+  std::optional<MachineRunner> machine_;  // around `driver_`
   LeaderWork leader_work_{executor_, announcer_.log()};
   GroupCore group_{platform_, announcer_};
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(

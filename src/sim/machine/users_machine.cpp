@@ -7,8 +7,8 @@
 
 #include "core/base/json.hpp"
 #include "keel/port/machine_schema.hpp"
-#include "keel/port/session_machine.hpp"
 #include "runtime/machine/catching.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "runtime/machine/stack.hpp"
 
 namespace keel::sim {

@@ -12,11 +12,11 @@
 namespace keel::sim {
 namespace {
 
-// Null if a session has refused the command.
-std::optional<Reply> users_reply(std::uint64_t session, Reply reply) {
-  if (session == 0) return reply;
-  auto inner = session_reply(std::move(reply));
-  return inner ? std::optional(std::move(*inner)) : std::nullopt;
+Reply without_padding(const Reply& reply) { return reply.substr(0, reply.find(reply_padding)); }
+
+Result<Reply> users_reply(const Command& command, std::string_view reply) {
+  if (command.envelope.session == 0) return without_padding(Reply(reply));
+  return session_reply(Reply(reply)).transform(without_padding);
 }
 
 }  // namespace
@@ -43,25 +43,28 @@ bool Ledger::has_same_command(const Ledger& other, Index index) const {
 }
 
 void Ledger::applied(std::string_view who, Index after, const Command& command, std::string_view reply) {
+  const Result<Reply> given = users_reply(command, reply);
   Line line{command.term, mark_of(command.bytes), command.envelope.session, command.envelope.sequence,
-            std::string(reply)};
+            given ? std::optional(*given) : std::nullopt};
   line.is_executed = command.is_timer();
+  line.has_reply = given || given.error().code != ErrorCode::reply_lost;
+  if (!line.has_reply) journal_.count("sessions: replies that are no longer kept");
   const auto next = lines_.upper_bound(after);
   if (next == lines_.end()) return add(command.index, std::move(line));
   auto& [index, known] = *next;
-  if (!std::exchange(known.has_reply, true)) known.reply = reply;
+  if (line.has_reply && !std::exchange(known.has_reply, true)) known.reply = line.reply;
   if (index != command.index || known.term != line.term || known.number != line.number) {
     journal_.violate(
         "state machine safety",
         fmt::format("after entry {}, {} applies command #{} at {} of term {}; others applied #{} at {} of term {}",
                     after.value(), who, line.number, command.index.value(), line.term.value(), known.number,
                     index.value(), known.term.value()));
-  } else if (known.reply != reply) {
+  } else if (line.has_reply && known.reply != line.reply) {
     journal_.violate(
         "state machine safety",
         fmt::format("different replies to command #{} at {}: {} replies '{}', others replied '{}'. A state "
                     "machine's replies must depend only on the commands before them",
-                    line.number, index.value(), who, reply, known.reply));
+                    line.number, index.value(), who, line.reply.value_or("refused"), known.reply.value_or("refused")));
   }
 }
 
@@ -75,8 +78,7 @@ void Ledger::applied_without_reply(const Command& command, bool is_executed) {
 
 void Ledger::add(Index index, Line line) {
   Line& added = lines_.emplace(index, std::move(line)).first->second;
-  if (added.number == 0 || !(added.has_reply ? users_reply(added.session, added.reply).has_value() : added.is_executed))
-    return;
+  if (added.number == 0 || !(added.has_reply ? added.reply.has_value() : added.is_executed)) return;
   if (refused_.contains(added.number))
     journal_.violate("outcomes",
                      fmt::format("command #{} was refused, but is applied at {}", added.number, index.value()));
@@ -137,7 +139,7 @@ void Ledger::acknowledged(std::uint64_t number, const Applied& applied) {
   const LogPosition& at = applied.position;
   const auto line = lines_.find(at.index);
   if (line == lines_.end() || line->second.number != number || line->second.term != at.term ||
-      users_reply(line->second.session, line->second.reply) != applied.reply) {
+      line->second.reply != without_padding(applied.reply)) {
     journal_.violate("durability", fmt::format("command #{} was acknowledged at {} with '{}', but is not applied so",
                                                number, at.index.value(), applied.reply));
   }

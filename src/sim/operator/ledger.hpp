@@ -15,6 +15,9 @@
 
 namespace keel::sim {
 
+// From this text on, a reply may differ between nodes.
+inline constexpr std::string_view reply_padding = " \x01padding";
+
 // The history of a cluster, against which every server and every answer is checked. Commands carry their number (see
 // `mark`).
 //
@@ -62,11 +65,11 @@ class Ledger {
     std::uint64_t number = 0;  // 0: the entry opens or closes a session, or is a timer
     std::uint64_t session = 0;
     std::uint64_t sequence = 0;
-    std::string reply;
+    std::optional<std::string> reply;       // as the user gets it; null if a session has refused the command
     std::optional<StateDigest> state = {};  // the digest after the command, if a batch or a snapshot ended there
     // The user's machine has executed the command: it was neither a repetition nor refused by its session.
     bool is_executed = false;
-    bool has_reply = true;
+    bool has_reply = true;  // false if it was lost in a crash, or a session no longer keeps it
   };
   struct Turn {
     std::uint64_t session;

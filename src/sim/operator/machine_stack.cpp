@@ -8,17 +8,18 @@
 #include <fmt/format.h>
 
 #include "core/base/words.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "runtime/machine/stack.hpp"
 #include "sim/digest.hpp"
+#include "sim/operator/ledger.hpp"
 
 namespace keel::sim {
 namespace {
 
 constexpr double chance_of_sync = 0.1;
+constexpr std::uint64_t longest_padding = 2000;
 
 // A sixth of the commands set one of four timers, which may be overdue already, and a few cancel one. The result shows
 // in the reply.
@@ -42,6 +43,13 @@ Reply execute_on_keys(KeyValues& keys, const Command& command, bool sets_timers)
   std::string value = fmt::format("{:016x}", hash);
   keys.put(key, value);
   return value;
+}
+
+// One reply in eight is long, and of another length on each node.
+std::string padding_of(const Command& command, NodeId id) {
+  Random random(command.index.value());
+  if (random.below(8) != 0) return {};
+  return std::string(reply_padding).append(random.fork(id.value()).below(longest_padding), '.');
 }
 
 // The state machine for StoreKind::memory.
@@ -188,6 +196,7 @@ void FileKeyMachine::commit(Index applied, const Values& values) {
 MachineRecipe recipe_of(const Schedule& schedule, const RunOptions& options) {
   MachineRecipe recipe{.parts = schedule.machine,
                        .sessions = options.sessions || (schedule.sessions && !options.machine),
+                       .reply_bytes = schedule.seed % 2 == 0 ? longest_padding : SessionLimits().reply_bytes,
                        .disk_latency = (schedule.world.sync_latency + schedule.world.sync_jitter) / 2,
                        .make_users_machine = options.machine,
                        .make_database = {}};
@@ -210,21 +219,24 @@ MachineStack::MachineStack(const MachineRecipe& recipe, Needs needs)
   add_store(recipe, needs);
   if (recipe.is_durable() && !recipe.sessions && !recipe.parts.timers) wrap<PlainMachine>();
   if (recipe.parts.thread == ThreadPlace::inside) wrap<ThreadedMachine>(machine_thread_);
-  if (recipe.sessions && !has_sessions(outermost())) wrap<SessionMachine>();
   if (recipe.parts.wrapper) wrap<ForwardingMachine>();
   if (recipe.parts.thread == ThreadPlace::outside) wrap<ThreadedMachine>(machine_thread_);
+  MachineDriver::Options layers;
+  if (recipe.sessions && !has_sessions(*layers_.back())) layers.sessions = {.reply_bytes = recipe.reply_bytes};
+  driver_ = std::make_unique<MachineDriver>(*layers_.back(), layers);
 }
 
 MachineStack::~MachineStack() {
+  driver_.reset();
   while (!layers_.empty())
     layers_.pop_back();
 }
 
 void MachineStack::add_store(const MachineRecipe& recipe, Needs& needs) {
-  ExecuteOnKeys execute = [executed = std::move(needs.executed), timers = recipe.parts.timers](KeyValues& keys,
-                                                                                               const Command& command) {
+  ExecuteOnKeys execute = [executed = std::move(needs.executed), timers = recipe.parts.timers, id = needs.id](
+                              KeyValues& keys, const Command& command) {
     executed(command);
-    return execute_on_keys(keys, command, timers);
+    return execute_on_keys(keys, command, timers) + padding_of(command, id);
   };
   if (recipe.make_users_machine) {
     layers_.push_back(recipe.make_users_machine(needs.id));

@@ -15,6 +15,7 @@
 #include "keel/replica/options.hpp"
 #include "keel/sim/random.hpp"
 #include "keel/sim/random_run.hpp"
+#include "runtime/machine/machine_driver.hpp"
 #include "sim/databases.hpp"
 #include "sim/operator/sim_platform.hpp"
 
@@ -102,7 +103,8 @@ class FileKeyMachine : public DurableMachine {
 // What the state machines of a run are made of: the schedule's plan, as far as the program allows it.
 struct MachineRecipe {
   PlannedMachine parts;
-  bool sessions = false;              // the stack adds a SessionMachine
+  bool sessions = false;              // the stack has the table, so that the simulator's wrappers see repetitions
+  std::uint64_t reply_bytes = 0;      // as in SessionLimits
   Duration disk_latency{};            // the longest time for a step of a store
   MachineFactory make_users_machine;  // if set, it replaces the store
   MakeDatabase make_database;         // set if the store is a database
@@ -115,7 +117,7 @@ struct MachineRecipe {
 [[nodiscard]] MachineRecipe recipe_of(const Schedule& schedule, const RunOptions& options);
 
 // The state machine of one process, as an application would put it together, with its threads. From the inside: the
-// store, a ThreadedMachine, a SessionMachine, a wrapper, a ThreadedMachine.
+// store, a ThreadedMachine, a wrapper, a ThreadedMachine, and Keel's sessions.
 class MachineStack {
  public:
   struct Needs {
@@ -130,7 +132,7 @@ class MachineStack {
   MachineStack(const MachineStack&) = delete;
   MachineStack& operator=(const MachineStack&) = delete;
 
-  [[nodiscard]] StateMachine& outermost() const { return *layers_.back(); }
+  [[nodiscard]] StateMachine& outermost() const { return driver_->outermost(); }
   [[nodiscard]] StateMachine& innermost() const { return *layers_.front(); }
   // Empty unless the store is a database.
   [[nodiscard]] decltype(ReplicaOptions::make_log) make_log();
@@ -144,13 +146,14 @@ class MachineStack {
   void add_store(const MachineRecipe& recipe, Needs& needs);
   template <class Wrapper, class... Arguments>
   void wrap(Arguments&... arguments) {
-    layers_.push_back(std::make_unique<Wrapper>(outermost(), arguments...));
+    layers_.push_back(std::make_unique<Wrapper>(*layers_.back(), arguments...));
   }
 
   const bool is_durable_;
   SimThread machine_thread_;  // of a ThreadedMachine
   SimThread store_thread_;
   std::vector<std::unique_ptr<StateMachine>> layers_;  // the innermost first
+  std::unique_ptr<MachineDriver> driver_;
   DatabaseStore* database_ = nullptr;
 };
 

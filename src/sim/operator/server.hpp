@@ -63,7 +63,7 @@ class Server final : private Observer {
   void move_to(std::string host);
   // Replaces the data directory and the machine's files. `other` may be running.
   void copy_disks_of(Server& other, std::uint64_t seed);
-  // While `on`, the program starts without its SessionMachine, and may be refused.
+  // While `on`, the program starts without sessions, and may be refused.
   void leave_out_sessions(bool on) { lacks_sessions_ = on; }
 
   // Faults. After a crash, the supervisor restarts the program when the time `down` has passed.

@@ -62,7 +62,7 @@ bool hang_machine(Operator& admin);
 bool damage_snapshot(Operator& admin);
 // Kills a member that has just learned a consumer's name, makes it leader, and names another consumer.
 bool name_consumers(Operator& admin);
-// Starts a store without its SessionMachine.
+// Starts a store without its sessions.
 bool start_wrong_stack(Operator& admin);
 // Crashes a bare majority, damages the end of one log or database, and starts the intact members last.
 bool damage_log_end(Operator& admin);

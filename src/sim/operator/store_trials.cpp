@@ -136,7 +136,7 @@ bool name_consumers(Operator& admin) {
   return true;
 }
 
-// Without its SessionMachine, a store would execute the repetition of a command.
+// Without its sessions, a store would execute the repetition of a command.
 bool start_wrong_stack(Operator& admin) {
   Site& site = admin.site();
   if (!site.recipe().sessions || !site.recipe().is_durable()) return false;
@@ -148,7 +148,7 @@ bool start_wrong_stack(Operator& admin) {
   member.leave_out_sessions(true);
   member.switch_on();
   site.run_for(site.election_timeout(), [&] { return member.last_failure().has_value(); });
-  if (!member.last_failure()) site.fail("stack", member.name() + " starts without the SessionMachine of its store");
+  if (!member.last_failure()) site.fail("stack", member.name() + " starts without the sessions of its store");
   member.switch_off();
   member.leave_out_sessions(false);
   member.switch_on();

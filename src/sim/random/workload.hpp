@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "keel/port/session_machine.hpp"
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/register_machine.hpp"
+#include "runtime/machine/session_machine.hpp"
 
 namespace keel::sim {
 

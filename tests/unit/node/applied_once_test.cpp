@@ -3,6 +3,7 @@
 #include "keel/port/snapshot_source.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "programs.hpp"
+#include "runtime/machine/session_machine.hpp"
 
 namespace keel::test {
 namespace {
@@ -271,28 +272,46 @@ TEST_F(WrongStack, AMemberWithoutTheSessionsOfItsClusterStopsBeforeTheFirstAndCa
 TEST_F(WrongStack, ADurableMachineKeepsItsSessionsAtFormatLevelOneToo) {
   TextFiles files;
   TextOnDisk on_disk(files);
-  SessionMachine sessions(on_disk);
   start_all({.sessions = SessionLimits{}, .adjust = read_only_level_one});
-  start(3, {.adjust = read_only_level_one, .instead = &sessions});
+  start(3, {.sessions = SessionLimits{}, .adjust = read_only_level_one, .instead = &on_disk});
   wait(1s);
   ASSERT_TRUE(submit(1, "a")->ok());
   EXPECT_TRUE(refuses(try_start(3, {.instead = &on_disk}), "was built with sessions"));
-  EXPECT_TRUE(try_start(3, {.instead = &sessions}));
+  EXPECT_TRUE(try_start(3, {.sessions = SessionLimits{}, .instead = &on_disk}));
   crash(3);
 }
 
 TEST_F(WrongStack, ADurableMachineThatDropsItsValuesDoesNotGoOnWithoutItsSessions) {
   TextFiles files;
   TextOnDisk on_disk(files);
-  SessionMachine first(on_disk);
   start_all(with_sessions());
-  start(3, {.instead = &first});
+  start(3, {.sessions = SessionLimits{}, .instead = &on_disk});
   ASSERT_TRUE(submit(1, "", {.kind = EntryKind::session})->ok());
   wait(1s);
   crash(3);
   files.values.clear();
-  SessionMachine second(on_disk);
-  EXPECT_TRUE(refuses(try_start(3, {.instead = &second}), "the table of sessions is lost"));
+  EXPECT_TRUE(
+      refuses(try_start(3, {.sessions = SessionLimits{}, .instead = &on_disk}), "the table of sessions is lost"));
+}
+
+TEST_F(WrongStack, AMachineMayCompleteTheBatchOfASessionAfterItsNodeIsGone) {
+  struct Late final : ForwardingMachine {
+    using ForwardingMachine::ForwardingMachine;
+    void apply(std::span<Command> commands, Index /*up_to*/, Completion<Replies> done) override {
+      calls.emplace_back([done = std::move(done), count = commands.size()]() mutable { done(Replies(count)); });
+    }
+    std::vector<Task> calls;
+  };
+  ProgrammedMachine own({});
+  Late late(own);
+  start_all(with_sessions());
+  start(3, {.sessions = SessionLimits{}, .instead = &late});
+  EXPECT_TRUE(submit(1, "", {.kind = EntryKind::session})->ok());
+  EXPECT_TRUE(submit(1, "a")->ok());
+  crash(3);
+  ASSERT_EQ(late.calls.size(), 1u);
+  late.calls.front()();
+  EXPECT_EQ(late.calls.size(), 1u);
 }
 
 // Gives each command a transaction of its own, and hangs after some.
@@ -350,6 +369,56 @@ TEST(SessionsAroundAWrapper, ApplyEachCommandOnceWhereverACrashDividesTheBatch) 
     apply(second, std::span(log).subspan(applied.value() - 1));
     EXPECT_EQ(files.text, "abc") << before_crash;
     EXPECT_TRUE(second.snapshot());
+  }
+}
+
+TEST(SessionsAroundAWrapper, BelowLevelFiveADividedBatchIsRefusedBeforeItIsStored) {
+  struct FirstAlone final : ForwardingMachine {
+    using ForwardingMachine::ForwardingMachine;
+    void apply(std::span<Command> commands, Index /*up_to*/, Completion<Replies> done) override {
+      inner().apply(commands.first(1), commands.front().index, std::move(done));
+    }
+  };
+  TextFiles files;
+  TextOnDisk on_disk(files);
+  FirstAlone dividing(on_disk);
+  SessionMachine sessions(dividing);
+  ASSERT_EQ(sessions.applied(), Index());
+  std::vector<Command> log{{Index(2), Term(2), EntryKind::command, std::as_bytes(std::span("a")), {}, nullptr, 1, 4},
+                           {Index(3), Term(2), EntryKind::session, {}, {}, nullptr, 1, 4}};
+  Result<Replies> replies;
+  sessions.apply(log, Index(3), [&](Result<Replies> given) { replies = std::move(given); });
+  ASSERT_FALSE(replies);
+  EXPECT_THAT(replies.error().message, testing::HasSubstr("a wrapper divides the batches"));
+  EXPECT_EQ(files.text, "");
+}
+
+TEST(SessionsAroundAWrapper, BelowLevelFiveNoCallerGetsAReplyThatARepetitionWouldNot) {
+  struct Amending final : ForwardingMachine {
+    using ForwardingMachine::ForwardingMachine;
+    void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+      inner().apply(commands, up_to, [done = std::move(done)](Result<Replies> replies) mutable {
+        for (Reply& each : replies.value())
+          each += "!";
+        done(std::move(replies));
+      });
+    }
+  };
+  for (const std::uint32_t level : {4U, 5U}) {
+    TextFiles files;
+    TextOnDisk on_disk(files);
+    Amending amending(on_disk);
+    SessionMachine sessions(amending);
+    ASSERT_EQ(sessions.applied(), Index());
+    Result<Replies> replies;
+    const auto apply = [&](Command command) {
+      sessions.apply({&command, 1}, command.index, [&](Result<Replies> given) { replies = std::move(given); });
+    };
+    apply({Index(2), Term(2), EntryKind::session, {}, {}, nullptr, 1, level});
+    const Envelope numbered{.session = std::stoull(session_reply(replies.value().at(0)).value()),
+                            .sequence = session_sequence(1, 1)};
+    apply({Index(3), Term(2), EntryKind::command, std::as_bytes(std::span("a")), numbered, nullptr, 1, level});
+    EXPECT_EQ(replies.has_value(), level == 5);
   }
 }
 

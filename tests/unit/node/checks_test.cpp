@@ -1,5 +1,6 @@
 // Members compare their states, and one that differs from the majority stops serving.
 #include "programs.hpp"
+#include "runtime/machine/session_machine.hpp"
 
 namespace keel::test {
 namespace {
@@ -214,10 +215,15 @@ TEST_F(Checks, OldOnesAreNotRepeatedAfterARestart) {
 
 TEST_F(Checks, IncludeTheTableOfSessions) {
   const Program program{.sessions = SessionLimits{}};
+  ProgrammedMachine own(program);
+  SessionMachine sessions(own);
   start_all(program);
+  start(3, {.instead = &sessions});
+  wait(1s);
   std::vector<Command> opening{{Index(1), Term(1), EntryKind::session, {}, {}, nullptr}};
-  server(3).sessions->apply(opening, Index(1), [](const Result<Replies>&) {});
+  sessions.apply(opening, Index(1), [](const Result<Replies>&) {});
   EXPECT_EQ(verify(1), "differ: agrees agrees differs");
+  crash(3);
 }
 
 TEST_F(Checks, NeedFormatLevelTwo) {

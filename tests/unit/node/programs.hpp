@@ -85,7 +85,6 @@ class Programs : public testing::Test {
     std::unique_ptr<LogStore> own_log;  // from Program::make_log
     std::unique_ptr<MemorySnapshotStore> snapshots;
     std::unique_ptr<ProgrammedMachine> machine;
-    std::unique_ptr<SessionMachine> sessions;
     std::unique_ptr<FakeTransport> transport;
     std::unique_ptr<Recorder> observer;
     std::unique_ptr<Node> node;
@@ -101,15 +100,14 @@ class Programs : public testing::Test {
     if (program.make_log) server.own_log = program.make_log(executor_);
     server.snapshots = std::make_unique<MemorySnapshotStore>(executor_, server.snapshot_image);
     server.machine = std::make_unique<ProgrammedMachine>(program);
-    server.sessions = program.sessions ? std::make_unique<SessionMachine>(*server.machine, *program.sessions) : nullptr;
     if (server.transport == nullptr) server.transport = std::make_unique<FakeTransport>(network_, NodeId(id));
     server.observer = std::make_unique<Recorder>();
-    StateMachine& own = program.sessions ? static_cast<StateMachine&>(*server.sessions) : *server.machine;
     const Pilot pilot{.transport = *server.transport,
                       .log = program.make_log ? *server.own_log : *server.log,
-                      .machine = program.instead != nullptr ? *program.instead : own,
+                      .machine = program.instead != nullptr ? *program.instead : *server.machine,
                       .snapshots = server.snapshots.get(),
-                      .observer = server.observer.get()};
+                      .observer = server.observer.get(),
+                      .sessions = program.sessions};
     NodeOptions options{.raft = {.id = NodeId(id), .seed = 5}};
     options.start = joins ? Start::existing : Start::new_cluster;
     options.internal.asks_to_join = joins;

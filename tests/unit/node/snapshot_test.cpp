@@ -1,10 +1,10 @@
 // Nodes that take snapshots, drop what these cover from their logs, restart from them, and send them to each other.
 #include "cluster.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/storage/memory_log_store.hpp"
 #include "keel/storage/memory_snapshot_store.hpp"
 #include "node/identity/peers.hpp"
+#include "runtime/machine/session_machine.hpp"
 
 namespace keel::test {
 namespace {

@@ -40,8 +40,7 @@ TEST_F(RealRecipes, AReplicaAndAClientShareThemBesideAThreadedMachineWithSession
   Counters own;
   ThreadedMachine threaded(own);
   RecipeMachine machine(threaded);
-  SessionMachine sessions(machine);
-  Replica replica = open(sessions, machine.answerer()).value();
+  Replica replica = open(machine, machine.answerer()).value();
   Client client =
       Client::open({.servers = {replica.client_address()}, .cluster = "shop", .exactly_once = true}).value();
   std::optional<Recipes> inside(std::in_place, replica, machine);
@@ -98,10 +97,6 @@ TEST_F(RealRecipes, AreRefusedAtTheStartAroundSessionsOrAStateOnDisk) {
   } on_disk;
   RecipeMachine around_disk(on_disk);
   EXPECT_THAT(open(around_disk).error().message, testing::HasSubstr("state_is_in_memory"));
-  Counters own;
-  SessionMachine sessions(own);
-  RecipeMachine around_sessions(sessions);
-  EXPECT_THAT(open(around_sessions).error().message, testing::HasSubstr("put it around"));
 }
 
 }  // namespace

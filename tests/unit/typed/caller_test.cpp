@@ -43,7 +43,6 @@ class TypedCalls : public testing::Test {
   TemporaryDirectory folder_;
   ReservedPort port_;
   ShopMachine machine_;
-  SessionMachine sessions_{machine_};
   Replica replica_ =
       Replica::open({.cluster = "shop",
                      .id = 1,
@@ -53,7 +52,7 @@ class TypedCalls : public testing::Test {
                      .heartbeat_interval = std::chrono::milliseconds(10),
                      .clients = {.listen = "127.0.0.1:0",
                                  .answer = [this](std::string_view query) { return machine_.answer(query); }}},
-                    sessions_)
+                    machine_)
           .value();
   Client client_ = Client::open({.servers = {replica_.client_address()}, .cluster = "shop"}).value();
 };

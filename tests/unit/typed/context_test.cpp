@@ -55,13 +55,12 @@ class CallersContext : public testing::Test {
   ReservedPort port_;
   VisitingShop machine_;
   ThreadedMachine threaded_{machine_};
-  SessionMachine sessions_{threaded_};
   Replica replica_ = Replica::open({.cluster = "shop",
                                     .id = 1,
                                     .members = {{1, "127.0.0.1:" + std::to_string(port_.number())}},
                                     .directory = folder_.path() / "data",
                                     .start = Start::new_cluster},
-                                   sessions_)
+                                   threaded_)
                          .value();
 };
 

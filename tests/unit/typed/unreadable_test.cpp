@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include "keel/client.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "keel/replica/lite.hpp"
 #include "keel/typed/caller.hpp"
@@ -52,12 +51,11 @@ TEST_F(UnreadableCommands, AreRefusedOnEveryPath) {
   struct Wrapped {
     ShopMachine shop;
     ThreadedMachine threaded{shop};
-    SessionMachine sessions{threaded};
   };
   std::array<Wrapped, 2> machines;
-  Replica first = open(machines[0].sessions, 1, 2);
+  Replica first = open(machines[0].threaded, 1, 2);
   auto before_election = typed<Other>(first).submit(Take{}, patient);
-  Replica second = open(machines[1].sessions, 2, 2);
+  Replica second = open(machines[1].threaded, 2, 2);
   EXPECT_EQ(before_election.get().error().code, ErrorCode::unsupported);
 
   for (Replica* replica : {&first, &second}) {

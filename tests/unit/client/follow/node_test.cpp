@@ -4,11 +4,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "keel/sim/world.hpp"
 #include "node/state/hold_table.hpp"
+#include "runtime/machine/session_machine.hpp"
 
 namespace keel::sim {
 namespace {

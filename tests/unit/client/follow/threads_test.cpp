@@ -33,7 +33,6 @@ class RealFollowing : public testing::Test {
     ReservedPort peers;
     ReservedPort clients;
     Alarms machine;
-    SessionMachine sessions{machine};
     std::optional<Replica> replica;
   };
 
@@ -51,7 +50,7 @@ class RealFollowing : public testing::Test {
     for (Member& member : members_) {
       options.directory = folder_.path() / std::to_string(++options.id);
       options.clients.listen = address_of(member.clients);
-      member.replica = Replica::open(options, member.sessions).value();
+      member.replica = Replica::open(options, member.machine).value();
     }
     client_ = Client::open(client).value();
   }

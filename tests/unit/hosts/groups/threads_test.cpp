@@ -118,7 +118,7 @@ TEST_P(RealHosts, HandlesOutliveTheirGroupAndTheirHost) {
   const Group removed = host->group(2).value();
   const Group::Session session = kept.open_session(patient).get().value();
   EXPECT_EQ(session.submit("a", patient).get().value().reply, "1");
-  EXPECT_EQ(kept.read<SessionMachine>([](const SessionMachine&) {}).get().error().code, ErrorCode::invalid);
+  EXPECT_EQ(kept.read<ForwardingMachine>([](const ForwardingMachine&) {}).get().error().code, ErrorCode::invalid);
   ASSERT_TRUE(host->remove_group(2).get());
   EXPECT_EQ(removed.submit("a").get().error().code, ErrorCode::not_found);
   EXPECT_EQ(removed.status().get().error().code, ErrorCode::not_found);
@@ -189,8 +189,7 @@ TEST_P(RealHosts, ABackupOfAReplicaBecomesAGroupAndThatOfAGroupNoReplica) {
   old.clients.listen = "127.0.0.1:0";
   {
     Counters counters;
-    SessionMachine sessions(counters);
-    Replica replica = Replica::open(old, sessions).value();
+    Replica replica = Replica::open(old, counters).value();
     ASSERT_TRUE(replica.submit("a", patient).get());
     ASSERT_EQ(replica.submit("b 3600000", patient).get().value().reply, "later");
     ASSERT_TRUE(replica.backup(of_replica, {.timeout = patient.timeout}).get());

@@ -233,26 +233,6 @@ TEST_P(GroupClients, ReplicasThatDifferAreReported) {
   EXPECT_THAT(ask(1, "/groups"), HasSubstr("the states differ"));
 }
 
-// Sessions that the host does not know of.
-struct OwnSessions {
-  Counters counters;
-  SessionMachine sessions{counters};
-};
-class CountersWithSessions final : private OwnSessions, public ForwardingMachine {
- public:
-  CountersWithSessions() : ForwardingMachine(sessions) {}
-};
-
-TEST_P(GroupClients, AMachineWithItsOwnSessionMachineIsLikeOneWithKeels) {
-  found(3, [](HostOptions& options) {
-    if (options.id == 3) return;
-    options.make_machine = [](const GroupInfo&) { return std::make_unique<CountersWithSessions>(); };
-  });
-  ASSERT_TRUE(create({1, {1, 2, 3}}));
-  EXPECT_EQ(add(add_client(true), 1, "a"), "1");
-  EXPECT_THAT(ask(1, "/verify", R"({"group": 1})"), HasSubstr(R"("outcome":"equal")"));
-}
-
 TEST_P(GroupClients, AHostIsRemovedOnlyAfterItsGroups) {
   found(4);
   EXPECT_THAT(ask(1, "/groups/create", R"({"id": 1, "voters": "2, 3 4"})"), StartsWith("200"));

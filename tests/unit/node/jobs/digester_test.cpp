@@ -17,7 +17,7 @@ class DigesterTest : public JobTest {
   [[nodiscard]] bool has_no_digest() const { return results == std::vector<DigestAt>{{.index = Index(5)}}; }
 
   std::vector<DigestAt> results;
-  MachineDigester digester{machine, executor, [this](const DigestAt& digest) { results.push_back(digest); }};
+  MachineDigester digester{machine, nullptr, executor, [this](const DigestAt& digest) { results.push_back(digest); }};
 };
 
 TEST_F(DigesterTest, ASecondCompletionDoesNotEndTheNextDigest) {

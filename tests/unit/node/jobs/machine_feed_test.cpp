@@ -65,7 +65,6 @@ TEST_F(MachineFeedTest, WarnsIfTheEntryToSkipIsNoCommand) {
 }
 
 TEST_F(MachineFeedTest, WarnsOnceIfTheMachineLacksTheSessionsOfTheLeader) {
-  machine.has_sessions = false;
   start();
   append(EntryKind::session);
   append(EntryKind::session);

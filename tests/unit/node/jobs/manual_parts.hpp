@@ -11,6 +11,7 @@
 
 #include "keel/storage/memory_log_store.hpp"
 #include "node/storage/snapshot_set.hpp"
+#include "runtime/machine/session_table.hpp"
 
 // A pilot's parts that only record their calls. They keep each completion, so a test can call it at any time, in any order,
 // and twice.
@@ -149,11 +150,9 @@ struct ManualMachine final : StateMachine {
     return has_versions ? static_cast<std::uint32_t>(command.size()) : 1;
   }
   [[nodiscard]] bool frees_space(ByteView command) const override { return command.empty(); }
-  [[nodiscard]] std::string session_terms() const override {
-    called("session_terms");
-    return has_sessions ? "terms" : "";
-  }
-  bool has_sessions = true;
+  MachineTraits machine_traits() override { return {.parts = {.sessions = has_sessions ? &sessions : nullptr}}; }
+  bool has_sessions = false;
+  SessionTable sessions{SessionLimits()};
 
   void called(std::string_view function) const {
     if (function == hooked) hook();

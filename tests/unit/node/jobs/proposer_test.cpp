@@ -61,17 +61,17 @@ TEST_F(ProposerTest, BoundedBytesAndCommandsWait) {
 }
 
 TEST_F(ProposerTest, OnlyAnEntryThatOpensASessionGetsTheTerms) {
+  machine.has_sessions = true;
   start();
   raise_level();
   lead();
-  EXPECT_EQ(size_of(EntryKind::session), 6u);
+  EXPECT_EQ(size_of(EntryKind::session), 1 + machine.sessions.terms().size());
   EXPECT_EQ(size_of(EntryKind::session, 5), 1u);
   EXPECT_EQ(size_of(EntryKind::command), 1u);
-  machine.throw_in("session_terms");
-  EXPECT_EQ(size_of(EntryKind::session), 1u);
 }
 
 TEST_F(ProposerTest, AnEntryOfLevelOneGetsNoTerms) {
+  machine.has_sessions = true;
   start();
   lead();
   EXPECT_EQ(size_of(EntryKind::session), 1u);

@@ -8,8 +8,8 @@
 #include <gtest/gtest.h>
 
 #include "forwarded_hooks.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/speculative_machine.hpp"
+#include "runtime/machine/session_machine.hpp"
 
 namespace keel::test {
 namespace {
@@ -61,8 +61,7 @@ TEST(Wrappers, ASwallowedCallAndAChangedAnswerAreNoticed) {
             (HookNames{"machine_version", "takes_timer_batches", "use_format_level"}));
 }
 
-TEST(Wrappers, SessionsKeepTheirTermsAndCommandsThatAreNotCommitted) {
-  // A SessionMachine refuses to start around a wrapper of a DurableMachine.
+TEST(Wrappers, SessionsKeepCommandsThatAreNotCommitted) {
   struct UnwrappedProbe final : RecordedHooks<StateMachine> {
     Index applied() override { return note("applied"), is_starting = true, Index(0); }
     DurableMachine* durable_part() override {
@@ -71,8 +70,7 @@ TEST(Wrappers, SessionsKeepTheirTermsAndCommandsThatAreNotCommitted) {
     bool is_starting = false;
   } probe;
   SessionMachine wrapper(probe);
-  EXPECT_EQ(hooks_not_forwarded(wrapper, probe),
-            (HookNames{"appended", "commands_passed_over", "omit_kept_replies", "session_terms", "wants_appended"}));
+  EXPECT_EQ(hooks_not_forwarded(wrapper, probe), (HookNames{"appended", "wants_appended"}));
 }
 
 // It turns these into `execute`, `undo` and `confirm`.

@@ -1,4 +1,5 @@
-#include "keel/port/session_machine.hpp"
+
+#include "runtime/machine/session_machine.hpp"
 
 #include <charconv>
 #include <random>
@@ -9,6 +10,7 @@
 
 #include "keel/port/simple_machine.hpp"
 #include "runtime/machine/session_numbers.hpp"
+#include "runtime/machine/session_table.hpp"
 #include "snapshot_bytes.hpp"
 
 namespace keel::test {
@@ -208,8 +210,8 @@ TEST_F(SessionMachineTest, RepliesThatDifferChangeNeitherTheStateNorItsDigest) {
   ASSERT_TRUE(other.apply(log_, 0, log_.size()));
   EXPECT_EQ(other.inner.text, std::string(600, 'x'));
   EXPECT_EQ(other.machine.quick_digest(), member_->machine.quick_digest());
-  other.machine.omit_kept_replies();
-  member_->machine.omit_kept_replies();
+  other.machine.machine_traits().parts.sessions->omit_cache_once();
+  member_->machine.machine_traits().parts.sessions->omit_cache_once();
   EXPECT_EQ(snapshot_of(other.machine), snapshot_of(member_->machine));
   EXPECT_NE(snapshot_of(other.machine), snapshot_of(member_->machine)) << "the next snapshots have their replies";
 }

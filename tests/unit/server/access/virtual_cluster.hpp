@@ -10,9 +10,9 @@
 
 #include "certificates.hpp"
 #include "client/connector.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "replica_farm.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "server/group/invitation.hpp"
 #include "temporary_directory.hpp"
 

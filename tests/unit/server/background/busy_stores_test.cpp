@@ -3,7 +3,6 @@
 
 #include <atomic>
 
-#include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "keel/rocksdb/rocksdb_store.hpp"
 #include "keel/sqlite/sqlite_store.hpp"
@@ -64,17 +63,14 @@ TEST_P(BusyStores, TakeSnapshotsAndBackupsUnderLoad) {
 TEST_P(BusyStores, ACommandMayCloseTheReplicaInEveryStack) {
   std::optional<Replica> replica;
   std::optional<Signal> returned;
-  for (int stack = 0; stack < 4; ++stack) {
+  for (int stack = 0; stack < 2; ++stack) {
     const std::string closing = std::to_string(stack);
     const auto store = make_store([&](const Command& command, sqlite3*) {
       if (command.text() == closing) replica->close(), returned->raise();
       return Reply();
     });
-    SessionMachine inside(*store);
-    ThreadedMachine around_sessions(inside);
     ThreadedMachine threaded(*store);
-    SessionMachine outside(threaded);
-    const std::array<StateMachine*, 4> stacks{store.get(), &threaded, &around_sessions, &outside};
+    const std::array<StateMachine*, 2> stacks{store.get(), &threaded};
     returned.emplace();
     options_.start = Start::new_cluster;
     replica = open(*stacks.at(stack));

@@ -21,15 +21,14 @@ class MachineOptions : public RealReplica {
   }
 };
 
-TEST_F(MachineOptions, ShareTheirSnapshotsWithWrappersThatAreStackedByHand) {
+TEST_F(MachineOptions, ShareTheirSnapshotsWithAThreadThatIsAddedByHand) {
   std::string expected;
   for (const bool uses_options : {false, true, false}) {
     set_options(uses_options);
     Scroll scroll;
     bool has_loaded = false;
     scroll.on_call = [&](const std::string& call) { has_loaded = has_loaded || call == "load"; };
-    SessionMachine sessions(scroll);
-    ThreadedMachine by_hand(sessions);
+    ThreadedMachine by_hand(scroll);
     Replica replica = uses_options ? open(scroll) : open(by_hand);
     EXPECT_EQ(submit_in_session(replica, "a"), expected += "a");
     ASSERT_TRUE(replica.backup(folder_.path() / expected).get());
@@ -77,26 +76,6 @@ TEST_F(MachineOptions, MetricsRunOnTheThreadOfTheMachineAndDoNotWaitForIt) {
   EXPECT_THAT(reply ? reply->body : reply.error().message, testing::HasSubstr("keel_ready"));
   EXPECT_EQ(collector.get_future().get(), expected);
   query.wait();
-}
-
-TEST_F(MachineOptions, SessionsAreNotAddedTwice) {
-  set_options(true);
-  SessionMachine sessions(scroll_);
-  const auto opened = Replica::open(options_, sessions);
-  ASSERT_FALSE(opened);
-  EXPECT_THAT(opened.error().message, testing::HasSubstr("leave out one of them"));
-}
-
-TEST_F(MachineOptions, TwoSessionMachinesStartButOpenNoSession) {
-  SessionMachine inner(scroll_);
-  ForwardingMachine between(static_cast<StateMachine&>(inner));
-  SessionMachine outer(between);
-  options_.exactly_once = false;
-  Replica replica = open(outer);
-  EXPECT_TRUE(replica.submit("a", patient).get());
-  const auto opened = replica.open_session(patient).get().value().submit("b", patient).get();
-  ASSERT_FALSE(opened);
-  EXPECT_EQ(opened.error().code, ErrorCode::unsupported);
 }
 
 // A Session keeps the thread alive, perhaps for longer than the machine.

@@ -8,16 +8,14 @@
 namespace keel::test {
 namespace {
 
-class ThreadedStores : public RealReplica, public testing::WithParamInterface<bool> {
+class ThreadedStores : public RealReplica {
  protected:
   // Each command adds one to what `count` returns.
   void run_twice(DatabaseStore& store, const std::function<std::size_t()>& count) {
     options_.make_log = store.log();
     for (const std::size_t expected : {1u, 2u}) {
-      SessionMachine inside(store);
-      ThreadedMachine threaded(GetParam() ? static_cast<StateMachine&>(inside) : store);
-      SessionMachine outside(threaded);
-      Replica replica = open(GetParam() ? static_cast<StateMachine&>(threaded) : outside);
+      ThreadedMachine threaded(store);
+      Replica replica = open(threaded);
       EXPECT_TRUE(replica.open_session(patient).get().value().submit("a", patient).get());
       Signal begun;
       Signal released;
@@ -31,9 +29,8 @@ class ThreadedStores : public RealReplica, public testing::WithParamInterface<bo
     }
   }
 };
-INSTANTIATE_TEST_SUITE_P(SessionsInside, ThreadedStores, testing::Bool());
 
-TEST_P(ThreadedStores, Sqlite) {
+TEST_F(ThreadedStores, Sqlite) {
   const auto insert = [](sqlite3* database, const Command&) -> Result<Reply> {
     return std::to_string(sqlite3_exec(database, "INSERT INTO t VALUES(1)", nullptr, nullptr, nullptr));
   };
@@ -46,7 +43,7 @@ TEST_P(ThreadedStores, Sqlite) {
   });
 }
 
-TEST_P(ThreadedStores, Rocksdb) {
+TEST_F(ThreadedStores, Rocksdb) {
   const auto append = [](RocksdbBatch& batch, const Command&) -> Result<Reply> {
     batch.put("t", "n", batch.get("t", "n").value_or("") + "x");
     return "";

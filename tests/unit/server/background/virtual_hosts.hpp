@@ -3,7 +3,6 @@
 
 #include <gtest/gtest.h>
 
-#include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "machines.hpp"
 #include "replica_farm.hpp"
@@ -30,29 +29,19 @@ struct Puppet final : LeaderWork::Runner {
   bool must_stop = false;
 };
 
-enum class Layout : std::uint8_t { plain, sessions_inside, sessions_outside };
-
-// Runs a machine on a thread of its own, with sessions where the layout says.
+// Runs a machine on a thread of its own.
 class ThreadedStack {
  public:
-  ThreadedStack(sim::Computer& computer, StateMachine& inner, Layout layout)
-      : layout_(layout),
-        worker_(computer),
-        inside_(inner),
-        threaded_(layout == Layout::sessions_inside ? inside_ : inner, worker_.executor()) {}
+  ThreadedStack(sim::Computer& computer, StateMachine& inner)
+      : worker_(computer), threaded_(inner, worker_.executor()) {}
 
-  StateMachine& outermost() {
-    return layout_ == Layout::sessions_outside ? static_cast<StateMachine&>(outside_) : threaded_;
-  }
+  StateMachine& outermost() { return threaded_; }
   // A paused worker is a thread that is busy.
   sim::SimExecutor& worker() { return worker_.executor(); }
 
  private:
-  Layout layout_;
   sim::SimPlatform worker_;
-  SessionMachine inside_;
   ThreadedMachine threaded_;
-  SessionMachine outside_{threaded_};
 };
 
 struct ScrollServer : ReplicaServer<ThreadedStack> {
@@ -85,7 +74,6 @@ class Hosts : public testing::Test, public ReplicaFarm<ScrollServer> {
     return await<void>([&](auto done) { from.node().transfer_leadership(NodeId(to.options.id), std::move(done)); });
   }
 
-  Layout layout_ = Layout::plain;
   Duration max_machine_stall_ = ReplicaOptions().max_machine_stall;
   std::uint64_t snapshot_log_bytes_ = NodeOptions{.raft = {.seed = 0}}.snapshot_log_bytes;
   Scroll model_;
@@ -96,7 +84,7 @@ class Hosts : public testing::Test, public ReplicaFarm<ScrollServer> {
  private:
   std::unique_ptr<ThreadedStack> make_machine(Server& server) {
     server.scroll = model_;
-    return std::make_unique<ThreadedStack>(server.computer, inner_ != nullptr ? *inner_ : server.scroll, layout_);
+    return std::make_unique<ThreadedStack>(server.computer, inner_ != nullptr ? *inner_ : server.scroll);
   }
   void tune(ReplicaOptions& options) {
     options.max_machine_stall = max_machine_stall_;

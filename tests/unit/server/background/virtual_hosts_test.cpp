@@ -74,9 +74,8 @@ TEST_F(Hosts, TimersFireOnTheMachinesThread) {
   kill_all();
 }
 
-class HostsWithSessions : public Hosts, public testing::WithParamInterface<Layout> {
+class HostsWithSessions : public Hosts {
  protected:
-  HostsWithSessions() { layout_ = GetParam(); }
   // The first command of that session.
   std::string submit_in(std::uint64_t session) {
     const auto applied = await<Applied>([&](auto done) {
@@ -91,9 +90,8 @@ class HostsWithSessions : public Hosts, public testing::WithParamInterface<Layou
     return std::stoull(session_reply(opened.value().reply).value());
   }
 };
-INSTANTIATE_TEST_SUITE_P(Both, HostsWithSessions, testing::Values(Layout::sessions_inside, Layout::sessions_outside));
 
-TEST_P(HostsWithSessions, SnapshotsKeepThemAndChecksAgreeWithoutADigest) {
+TEST_F(HostsWithSessions, SnapshotsKeepThemAndChecksAgreeWithoutADigest) {
   model_.has_digest = false;
   found(3);
   const std::uint64_t session = open_session();
@@ -110,7 +108,7 @@ TEST_P(HostsWithSessions, SnapshotsKeepThemAndChecksAgreeWithoutADigest) {
     EXPECT_EQ(member.verdict, CheckVerdict::agrees);
 }
 
-TEST_P(HostsWithSessions, ADurableMachineKeepsThem) {
+TEST_F(HostsWithSessions, ADurableMachineKeepsThem) {
   inner_ = &counter_;
   found(1);
   const std::uint64_t session = open_session();

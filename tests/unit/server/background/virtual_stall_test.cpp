@@ -3,9 +3,9 @@
 #include <gtest/gtest.h>
 
 #include "forwarded_hooks.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "machines.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "server/group/machine_runner.hpp"
 #include "test_executor.hpp"
 
@@ -100,7 +100,7 @@ TEST_F(Runner, FindsEachPartOnceEvenInsideAWrapperThatDeclaresNothing) {
     void use_node_executor(Executor* executor) override { inner.use_node_executor(executor); }
     StateMachine& inner;
   };
-  ThreadedMachine hidden(sessions_, executor_);
+  ThreadedMachine hidden(machine_, executor_);
   Opaque opaque(hidden);
   ThreadedMachine declared(opaque, executor_);
   MachineRunner runner(declared, executor_, log_);
@@ -108,7 +108,6 @@ TEST_F(Runner, FindsEachPartOnceEvenInsideAWrapperThatDeclaresNothing) {
   runner.use_node_executor(&executor_);
   (void)runner.applied();
   EXPECT_EQ(runner.machine_traits().parts.workers.size(), 2u);
-  EXPECT_NE(runner.machine_traits().parts.sessions, nullptr);
 }
 
 }  // namespace

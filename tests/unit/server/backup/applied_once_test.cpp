@@ -122,23 +122,9 @@ TEST_P(StoreAppliesOnce, ItsSessionsAreKeptBehindEveryWrapperThatDoesNotHideIt) 
 TEST_P(StoreAppliesOnce, AWrapperThatHidesItFromTheSessionsIsRefusedAtTheFirstStart) {
   const auto wrong = program(options("old"));
   OpaqueWrapper opaque(*wrong->database);
-  SessionMachine sessions(opaque);
-  EXPECT_TRUE(fails(open_with(*wrong, sessions), ErrorCode::failed, "hides the database store"));
+  wrong->options.sessions.emplace();
+  EXPECT_TRUE(fails(open_with(*wrong, opaque), ErrorCode::failed, "hides the database store"));
   EXPECT_NE(started(options("old"))->submit("a").reply, "");
-}
-
-TEST_P(StoreAppliesOnce, AWrapperAroundTheSessionsIsRefusedOnlyIfItHidesTimers) {
-  wrapper_ = Wrapper::sessions;
-  const auto open_wrapped = [this] {
-    const auto member = program(options("old"));
-    OpaqueWrapper opaque(*member->outer);
-    member->options.exactly_once = false;
-    return open_with(*member, opaque);
-  };
-  started(options("old"))->submit("a");
-  EXPECT_TRUE(succeeds(open_wrapped()));
-  started(options("old"))->submit("+timer");
-  EXPECT_TRUE(fails(open_wrapped(), ErrorCode::failed, "built with timers"));
 }
 
 INSTANTIATE_TEST_SUITE_P(Databases, StoreAppliesOnce, testing::Values(Store::sqlite, Store::rocksdb));

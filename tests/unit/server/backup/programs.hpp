@@ -140,7 +140,7 @@ struct Program {
     }
     if (database) options.make_log = database->log();
     if (database) machine = database.get();
-    if (wrapper == Wrapper::sessions) outer = std::make_unique<SessionMachine>(*machine);
+    if (wrapper == Wrapper::sessions) use_sessions({});
     if (wrapper == Wrapper::speculative) outer = std::make_unique<SpeculativeMachine>(diary);
     if (wrapper == Wrapper::speculative) options.exactly_once = false;
     if (outer) machine = outer.get();
@@ -151,6 +151,16 @@ struct Program {
                            return id ? std::vector{*id} : std::vector<ContentId>();
                          }});
     }
+  }
+
+  void use_sessions(SessionLimits limits) {
+#if __has_include("runtime/machine/session_machine.hpp")
+    options.sessions = limits;
+#else  // the writers of golden data compile this file with earlier releases
+    outer = std::make_unique<SessionMachine>(database ? static_cast<StateMachine&>(*database) : diary, limits);
+    machine = outer.get();
+#endif
+    has_sessions = true;
   }
 
   Result<void> open() {
@@ -174,6 +184,7 @@ struct Program {
   std::unique_ptr<StateMachine> outer;
   std::optional<ContentStore> files;
   StateMachine* machine = &diary;
+  bool has_sessions = false;
   std::optional<Replica> replica;  // last: it uses the others
 };
 

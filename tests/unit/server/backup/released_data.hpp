@@ -44,10 +44,7 @@ inline std::string password_of(const std::string& user) { return "password of " 
 
 // With the usual limits, a session in old data would have expired.
 inline void let_sessions_last(Program& program) {
-  if (dynamic_cast<SessionMachine*>(program.machine) == nullptr) return;
-  StateMachine& inner = program.database ? static_cast<StateMachine&>(*program.database) : program.diary;
-  program.outer = std::make_unique<SessionMachine>(inner, SessionLimits{.idle = std::chrono::years(100)});
-  program.machine = program.outer.get();
+  if (program.has_sessions) program.use_sessions({.idle = std::chrono::years(100)});
 }
 
 // Calls the replica's node on its thread, and waits for the result.

@@ -62,6 +62,23 @@ TEST_P(ReleasedData, OpensWithItsStateAndSessions) {
     EXPECT_EQ(opened->files->get(ContentId::of(std::as_bytes(std::span(text)))).get().value(), text);
 }
 
+TEST_P(ReleasedData, KeepsItsSessionsBehindAWrapperBelowLevelFive) {
+  if (wrapper_ != Wrapper::sessions) return;
+  std::string first;
+  for (int start = 0; start < 2; ++start) {
+    const auto member = program(options("released"));
+    let_sessions_last(*member);
+    ForwardingMachine wrapper(*member->machine);
+    member->machine = &wrapper;
+    ASSERT_TRUE(succeeds(member->open()));
+    (void)member->state();
+    if (start == 0) first = repeat(*member, 3);
+    EXPECT_EQ(repeat(*member, 3), first);
+    EXPECT_EQ(member->state(), first);
+    member->replica.reset();
+  }
+}
+
 TEST_P(ReleasedData, IsRestoredFromItsBackup) {
   ASSERT_TRUE(succeeds(restore(options("new"), "backup")));
   const auto restored = start("new");

@@ -8,15 +8,12 @@
 namespace keel::test {
 namespace {
 
-// The machines that a host with these options would run for a group.
+// The machine that a host with these options would run for a group.
 struct GroupMachines {
-  explicit GroupMachines(const HostOptions& options) : inner(options.make_machine({})) {
-    if (options.sessions) sessions.emplace(*inner);
-  }
-  StateMachine& outermost() { return sessions ? *sessions : *inner; }
+  explicit GroupMachines(const HostOptions& options) : inner(options.make_machine({})) {}
+  [[nodiscard]] StateMachine& outermost() const { return *inner; }
 
   std::unique_ptr<StateMachine> inner;
-  std::optional<SessionMachine> sessions;
 };
 
 ReplicaOptions replica_options_like(const HostOptions& host) {

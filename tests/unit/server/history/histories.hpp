@@ -13,9 +13,9 @@
 
 #include "client/consumer_core.hpp"
 #include "client/remote_source.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "replica_farm.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "server/group/backup_call.hpp"
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"

@@ -36,12 +36,11 @@ class LiteReplica : public testing::Test {
   test::TemporaryDirectory folder_;
   test::ReservedPort port_;
   Concatenation machine_;
-  SessionMachine sessions_{machine_};
   Replica replica_ = Replica::open({.cluster = "lite",
                                     .id = 1,
                                     .members = {{1, "127.0.0.1:" + std::to_string(port_.number())}},
                                     .directory = folder_.path() / "data"},
-                                   sessions_)
+                                   machine_)
                          .value();
   const std::thread::id replicas_thread_ = replica_.read([] { return std::this_thread::get_id(); }).get().value();
 };

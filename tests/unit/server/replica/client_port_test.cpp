@@ -54,7 +54,6 @@ class Total final : public SimpleMachine {
 struct Server {
   struct State {  // new at each start
     Total total;
-    SessionMachine machine{total};
   };
   std::unique_ptr<State> state = std::make_unique<State>();
   test::ReservedPort peers = {};
@@ -87,7 +86,7 @@ class ClientPortTest : public testing::Test {
     ReplicaOptions changed = options(i);
     if (change) change(changed);
     servers_[i].state = std::make_unique<Server::State>();
-    auto opened = Replica::open(changed, servers_[i].state->machine);
+    auto opened = Replica::open(changed, servers_[i].state->total);
     ASSERT_TRUE(opened) << opened.error().message;
     servers_[i].replica.emplace(std::move(*opened));
   }
@@ -208,7 +207,7 @@ TEST_F(ClientPortTest, RequiresItsToken) {
 TEST_F(ClientPortTest, NeedsATokenOutsideThisMachine) {
   ReplicaOptions open_to_all = options(0);
   open_to_all.clients.listen = "0.0.0.0:0";
-  const auto refused = Replica::open(open_to_all, servers_[0].state->machine);
+  const auto refused = Replica::open(open_to_all, servers_[0].state->total);
   ASSERT_FALSE(refused);
   EXPECT_THAT(refused.error().message,
               AllOf(HasSubstr("cannot listen for clients on 0.0.0.0:0: other machines can reach"),

@@ -72,7 +72,6 @@ class Ear final : public Transport, private TransportReceiver {
 
 struct SessionMember {
   SavedSum sum;
-  SessionMachine machine{sum, {.sessions = 2}};
   Ear ear;
   std::optional<Replica> replica;
 };
@@ -81,12 +80,17 @@ class SessionTest : public testing::Test {
  protected:
   explicit SessionTest(std::size_t count = 1) : ports_(count), members_(count) {
     for (std::size_t i = 0; i < count; ++i) {
-      auto opened = Replica::open(options(i), members_[i].machine);
+      auto opened = Replica::open(options(i), members_[i].sum);
       if (!opened) throw std::runtime_error(opened.error().message);
       members_[i].replica.emplace(std::move(*opened));
     }
   }
   [[nodiscard]] ReplicaOptions options(std::size_t i) {
+    ReplicaOptions all = usual_options(i);
+    all.sessions = {.sessions = 2};
+    return all;
+  }
+  [[nodiscard]] ReplicaOptions usual_options(std::size_t i) {
     std::map<std::uint64_t, std::string> addresses;
     for (const test::ReservedPort& port : ports_)
       addresses[addresses.size() + 1] = "127.0.0.1:" + std::to_string(port.number());
@@ -112,7 +116,8 @@ class SessionTest : public testing::Test {
   }
   static std::string reply_in(const Result<Applied>& result) { return result ? result->reply : result.error().message; }
   std::size_t snapshot_size() {
-    return replica().read([this] { return snapshot_of(members_[0].machine).size(); }, {.timeout = 60s}).get().value();
+    EXPECT_TRUE(replica().take_snapshot(long_enough).get());
+    return replica().read([this] { return replica().node().snapshots().back().bytes; }, {.timeout = 60s}).get().value();
   }
 
   test::TemporaryDirectory folder_;
@@ -179,7 +184,7 @@ TEST_F(SessionTest, NeedsAMachineThatCanKeepItsTable) {
     MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   } on_disk;
   members_[0].replica.reset();
-  Replica plain = Replica::open(options(0), on_disk).value();
+  Replica plain = Replica::open(usual_options(0), on_disk).value();
   EXPECT_EQ(plain.open_session(long_enough).get().error().code, ErrorCode::unsupported);
 }
 

@@ -8,9 +8,9 @@
 #include <gtest/gtest.h>
 
 #include "alarms.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "keel/sim/world.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "runtime/machine/timer_format.hpp"
 #include "runtime/machine/timer_machine.hpp"
 #include "test_executor.hpp"
@@ -467,11 +467,11 @@ TEST(TimerBatches, AreDividedOnTheThreadOfAMachineThatTakesNone) {
     test::TestExecutor executor;
     AlarmsWithOwnLoop divided;
     ForwardingMachine wrapper(divided);
-    SessionMachine sessions(wrapper);
-    ThreadedMachine threaded(sessions, executor);
+    ThreadedMachine threaded(wrapper, executor);
     threaded.use_node_executor(&executor);
-    RoundTrips trips(threaded, sessions, executor);
-    EXPECT_TRUE(log.outcome(single_sessions, 1) == log.outcome(trips, 64)) << "seed " << seed;
+    RoundTrips trips(threaded, wrapper, executor);
+    SessionMachine sessions(trips);
+    EXPECT_TRUE(log.outcome(single_sessions, 1) == log.outcome(sessions, 64)) << "seed " << seed;
     EXPECT_LT(trips.count, 60u);
     EXPECT_GT(threaded.steps_finished(), divided.model().fired());
   }

@@ -5,10 +5,10 @@
 #include <gtest/gtest.h>
 
 #include "alarms.hpp"
-#include "keel/port/session_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/register_machine.hpp"
+#include "runtime/machine/session_machine.hpp"
 #include "seeds.hpp"
 
 namespace keel::sim {
