@@ -41,7 +41,7 @@ struct ClusterPlan {
 
   // The rest is for members.
   // wal, sqlite, rocksdb or lmdb. In sqlite and rocksdb, each command also updates a row or key. sessions: wal, with
-  // `exactly_once`. The sustained benchmark has further names.
+  // that option. The sustained benchmark has further names.
   std::string store = "wal";
   unsigned spin_us = 0;  // see keel::run
   bool has_tls = false;

@@ -126,8 +126,8 @@ class BenchMember {
     options.observer = &announcer_;
     options.clients.listen = "127.0.0.1:0";
     StateMachine& machine = choose_store(options);
-    options.exactly_once =
-        &machine != &nothing_ || seat_.plan.store == "sessions";  // the peers have no sessions either
+    if (seat_.plan.store == "sessions") options.sessions.emplace();
+    options.exactly_once = &machine != &nothing_ || options.sessions;  // the peers have no sessions either
     auto replica = Replica::open(std::move(options), machine, loop_);
     if (!replica) return std::unexpected(replica.error());
     replica_.emplace(std::move(*replica));
