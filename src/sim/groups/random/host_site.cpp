@@ -165,7 +165,8 @@ void HostSite::await(std::string_view check, const Complaint& complaint, Duratio
   for (std::string wrong = complaint(); !wrong.empty(); wrong = complaint()) {
     if (now() >= begin + longest) fail(check, fmt::format("{} after {} s", wrong, longest / 1s));
     if (now() >= begin + std::min<Duration>(45s, longest / 2)) relieve_sluggish_host();
-    pass(50ms + (now() - begin) / 8);
+    // While ranges grow and move, the cluster rests only for moments, which long steps can all miss.
+    pass(now() < begin + (longest / 2) ? 50ms + (now() - begin) / 8 : Duration(100ms));
   }
 }
 
