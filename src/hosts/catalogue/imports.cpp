@@ -141,9 +141,10 @@ void Imports::save(Jobs::iterator job, const Listing* listing) {
                        {ErrorCode::conflict, "this host has lost its disk since the import began: import again"});
     return end(job);
   }
-  auto finish = [this, job, origin,
-                 tell = job->saved ? std::exchange(*job->saved, nullptr) : nullptr](const Result<void>& saved) mutable {
+  if (job->saved) job->done = std::exchange(*job->saved, nullptr);  // so that `stop` answers it
+  auto finish = [this, job, origin](const Result<void>& saved) {
     if (!saved) management_.refuse(origin, saved.error());
+    Completion<void> tell = std::exchange(job->done, nullptr);
     end(job);
     if (tell) tell(saved);
   };

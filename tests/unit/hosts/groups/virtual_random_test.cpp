@@ -50,6 +50,8 @@ TEST(GroupStorms, NoticeStaleReads) {
 
 TEST(RareSeedsOfHosts, RepairsOfDamageOnAllReplicasLeaveOneThatCanLead) { run_storms(2225, 1); }
 
+TEST(RareSeedsOfHosts, AHostThatStopsWhileItSavesARecoveredGroupAnswersTheCall) { run_storms(8632, 1); }
+
 TEST(RareSeedsOfHosts, ARangeThatGrowsWhileItIsMeasuredIsSplit) {
   const sim::RunReport report = sim::run_hosts(5948);
   EXPECT_FALSE(report.failed) << report.text;
